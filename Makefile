@@ -107,8 +107,8 @@ simulate-coverage: build $(VENV)/dev.installed
 
 ## Check formatting, lint and types.
 check: $(VENV)/dev.installed
-	$(BIN)/ruff format --check node operator dashboards generators examples tests release hatch_build.py
-	$(BIN)/ruff check node operator dashboards generators examples tests release hatch_build.py
+	$(BIN)/ruff format --check node operator tools examples tests hatch_build.py
+	$(BIN)/ruff check node operator tools examples tests hatch_build.py
 	$(BIN)/mypy
 	$(BIN)/mypy examples/*.py
 
@@ -123,16 +123,16 @@ tools:
 
 ## Format the code, and fix what the linter can fix.
 format: $(VENV)/dev.installed
-	$(BIN)/ruff format node operator dashboards generators examples tests release hatch_build.py
-	$(BIN)/ruff check --fix node operator dashboards generators examples tests release hatch_build.py
+	$(BIN)/ruff format node operator tools examples tests hatch_build.py
+	$(BIN)/ruff check --fix node operator tools examples tests hatch_build.py
 
 ## Build the documentation site into build/site. With SOURCE_URL, links to source files lead to SOURCE_URL/path.
 docs: $(VENV)/docs.installed
-	$(BIN)/python -m generators.site
+	$(BIN)/python -m tools.generators.site
 
 ## Generate the CRD and docs/reference from the code, and the plain manifests from the chart (needs helm).
 generate: $(VENV)/dev.installed
-	$(BIN)/python -m generators
+	$(BIN)/python -m tools.generators
 	helm template orderbook-operator charts/orderbook-operator --namespace orderbook-system --kube-version 1.34.0 \
 	  --no-hooks --set crds.install=false > $(VENV)/operator.yaml
 	mv $(VENV)/operator.yaml k8s/operator.yaml
@@ -143,7 +143,7 @@ record: $(VENV)/test.installed
 
 ## Generate the chart's Grafana dashboards.
 dashboards: $(VENV)/dev.installed
-	PYTHONPATH=dashboards $(BIN)/python -m orderbook_dashboards.generate
+	$(BIN)/python -m tools.dashboards.generate
 
 ## Create the README's pictures from real runs.
 pictures: build $(VENV)/dev.installed
@@ -240,4 +240,4 @@ lock:
 clean:
 	rm -rf $(VENV) build dist .pytest_cache .mypy_cache .ruff_cache .hypothesis
 
-include release/release.mk
+include tools/release/release.mk

@@ -89,7 +89,7 @@ class BuildHook(BuildHookInterface):  # type: ignore[misc, type-arg, unused-igno
             return
         build_data["pure_python"] = False
         build_data["infer_tag"] = True
-        build_data["artifacts"].append(f"/{SOURCES.relative_to(ROOT).as_posix()}/*{SUFFIX}")
+        build_data["artifacts"].append(f"/{SOURCES.relative_to(ROOT).as_posix()}/**/*{SUFFIX}")
         mypy = distribution("mypy")  # the library contains mypyc's runtime
         [terms] = [file for file in mypy.files or () if file.match("*.dist-info/licenses/LICENSE")]
         build_data["extra_metadata"][str(mypy.locate_file(terms))] = "mypyc-license.txt"
@@ -157,7 +157,7 @@ def compile_in_place() -> bool:
     if os.name == "nt":
         raise NotCompiled("the engine is not compiled on Windows")
     form = _form()
-    wanted = [form.library_name(SOURCES), *(f"{name}{SUFFIX}" for name in form.COMPILED)]
+    wanted = [form.library_name(SOURCES), *(form.file_of(name, SUFFIX) for name in form.COMPILED)]
     if all((SOURCES / name).exists() for name in wanted):
         return False
     _check_compiler()
@@ -170,11 +170,11 @@ def compile_in_place() -> bool:
             raise CompilerFailed(f"can't compile the matching engine; NO_MYPYC=1 skips this step:\n{output}")
         built = Path(scratch) / "lib" / "orderbook" / "book"
         for name in wanted:  # the library before those that load it
-            staged = SOURCES / f".{name}.new"
+            staged = SOURCES / f"{name}.new"
             shutil.copyfile(built / name, staged)
             staged.replace(SOURCES / name)  # running processes keep the old file
-    for old in SOURCES.glob(f"*{SUFFIX}"):
-        if old.name not in wanted:
+    for old in SOURCES.rglob(f"*{SUFFIX}"):
+        if old.relative_to(SOURCES).as_posix() not in wanted:
             old.unlink()
     return True
 
@@ -206,7 +206,8 @@ def _compile(scratch: str, library: str) -> None:
     from setuptools import Distribution  # type: ignore[import-untyped, unused-ignore]
     from setuptools.command.build_ext import build_ext  # type: ignore[import-untyped, unused-ignore]
 
-    paths = [str((SOURCES / f"{name}.py").relative_to(ROOT)) for name in _form().COMPILED]
+    form = _form()
+    paths = [str((SOURCES / form.file_of(name)).relative_to(ROOT)) for name in form.COMPILED]
     # Errors in other modules are ignored, because pip's isolated build doesn't have the packages that they import.
     options = ["--config-file", "pyproject.toml", "--follow-imports=silent", "--cache-dir", f"{scratch}/cache"]
     extensions = mypycify(

@@ -1,4 +1,4 @@
-# The documentation site. `make docs` builds it with Zensical; see generators/site.py.
+# The documentation site. `make docs` builds it with Zensical; see tools/generators/site.py.
 site_name: OrderBookGroup
 site_description: A replicated limit order book
 docs_dir: build/docs

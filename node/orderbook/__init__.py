@@ -36,7 +36,6 @@ if TYPE_CHECKING:
         Unavailable,
         Unreachable,
     )
-    from orderbook.client.mailboxes import MailboxSession
     from orderbook.client.pairs import Pair
     from orderbook.client.records import (
         AuditRecord,
@@ -51,6 +50,7 @@ if TYPE_CHECKING:
         Withdrawal,
     )
     from orderbook.client.streams import AsyncStream
+    from orderbook.client.transport.mailboxes import MailboxSession
     from orderbook.exchange import Exchange
     from orderbook.protocol.market_data import Gap, Reset, ResumeToken, SubscriptionRejected
 else:

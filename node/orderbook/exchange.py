@@ -31,18 +31,18 @@ from orderbook.book import (
     Withdrawals,
     typed,
 )
-from orderbook.book.constants import MAX_EXPIRY
-from orderbook.book.raw_events import FIRST_FIELD
-from orderbook.book.visibility import private
+from orderbook.book.messages.constants import MAX_EXPIRY
+from orderbook.book.messages.raw_events import FIRST_FIELD
+from orderbook.book.reads.visibility import private
 from orderbook.client.backend import Consistency, Document, Start
-from orderbook.client.batches import BATCH_COMMANDS, results_of
 from orderbook.client.blocking import Trading
 from orderbook.client.credentials import OPEN_PRINCIPAL
 from orderbook.client.errors import ApiRejected
-from orderbook.client.http import checked_key
 from orderbook.client.pairs import Amount, Listing
 from orderbook.client.streams import Items
 from orderbook.client.trading import MAX_DEPTH, AsyncTrading
+from orderbook.client.transport.batches import BATCH_COMMANDS, results_of
+from orderbook.client.transport.http import checked_key
 from orderbook.protocol.candles import INTERVALS, Candle, series
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import BookSnapshot, EventSequence, LoggedEvent, ResumeToken

@@ -21,7 +21,7 @@ import typer
 from aiohttp import web
 from prometheus_client import disable_created_metrics
 
-from orderbook.cli.program import with_strict_values
+from orderbook.cli.framework.program import with_strict_values
 from orderbook.installation import missing_extra
 from orderbook.server import logs
 from raftgroup.asyncio_runtime import AsyncioRuntime

@@ -23,7 +23,7 @@ from support.paths import ROOT
 
 MODULES = [
     "/" + file.relative_to(ROOT).as_posix()
-    for folder in ("node", "operator", "dashboards", "examples", "tests")
+    for folder in ("node", "operator", "tools", "examples", "tests")
     for file in (ROOT / folder).rglob("*.py")
 ]
 CALL = re.compile(r"(?:^|[ (/])((?:kubectl )?orderbook) (?![a-z]*/)(?=[a-z])((?:(?! -- )[^|&>)#;])*)")

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from generators.files import FILES
-from generators.markdown import MISSING, nested_fields
-from generators.site import copy_documents
 from support.paths import ROOT
+from tools.generators.files import FILES
+from tools.generators.markdown import MISSING, nested_fields
+from tools.generators.site import copy_documents
 
 ADVICE = (
     "Run `make generate`. If the change removes or alters something public, check that "

@@ -77,12 +77,15 @@ def test_the_session_layer_of_fix_imports_only_the_book() -> None:
 
 def test_modules_have_no_import_cycles() -> None:
     graph = {module: imported(module) for module in MODULES}
-    graph["orderbook.book.orders"] -= {"orderbook.book.pairs"}  # only for types: an order and its side name each other
+    graph["orderbook.book.state.orders"] -= {
+        "orderbook.book.state.pairs"
+    }  # only for types: an order and its side name each other
     TopologicalSorter(graph).prepare()  # CycleError names the cycle
 
 
 def test_other_programs_reach_a_group_only_through_the_client() -> None:
-    connections = {f"orderbook.client.{name}" for name in ("http", "order_stream", "websockets", "batches", "remote")}
+    names = ("http", "order_stream", "websockets", "batches", "remote")
+    connections = {f"orderbook.client.transport.{name}" for name in names}
     outside = [module for module in MODULES if layer_of(module) not in ("orderbook.client", "orderbook.exchange")]
     assert {module: imported(module) & connections for module in outside if imported(module) & connections} == {}
 

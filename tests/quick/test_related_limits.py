@@ -4,15 +4,19 @@ from itertools import pairwise
 
 import pytest
 
-from orderbook.book import constants as book
-from orderbook.book.visibility import MOST_NAMED
-from orderbook.client import async_client, batches
+from orderbook.book.messages import constants as book
+from orderbook.book.reads.visibility import MOST_NAMED
+from orderbook.client import async_client
 from orderbook.client import credentials as client_credentials
-from orderbook.client import order_stream as client
+from orderbook.client.transport import batches
+from orderbook.client.transport import order_stream as client
 from orderbook.protocol import tokens
 from orderbook.protocol.order_frames import MAX_REQUEST_BYTES
 from orderbook.server import node, open_telemetry
-from orderbook.server.api import application, calls, orders, websockets
+from orderbook.server.api import application
+from orderbook.server.api.http import calls
+from orderbook.server.api.routes import orders
+from orderbook.server.api.streams import websockets
 from orderbook.server.feeds import publisher
 from orderbook.server.orders import entry
 from orderbook_operator.api import spec
@@ -20,9 +24,12 @@ from orderbook_operator.controller import cluster, groups, nodes, probes, schedu
 from orderbook_operator.manifests.pod_template import GRACE_SECONDS
 from orderbook_operator.policy import credentials
 from raftgroup import tracing
-from raftgroup.groups import frames, log_queue, proposals, recovery, replica, snapshots
+from raftgroup.groups import frames
 from raftgroup.groups import member as group
+from raftgroup.groups.admission import log_queue, proposals
+from raftgroup.groups.lifecycle import recovery
 from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.replica import replica, snapshots
 from raftgroup.network import addresses, certificates, http_server, messages
 from raftgroup.network.types import NetworkOptions
 from raftgroup.sessions import envelope

@@ -26,7 +26,7 @@ import aiohttp
 
 import orderbook
 from orderbook.bench.nodes import client_of, define_pairs, until_online
-from orderbook.book._compiled import COMPILED, OPTION
+from orderbook.book._compiled import COMPILED, OPTION, file_of
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 
@@ -121,7 +121,7 @@ def main() -> None:
     with_functions = parser.parse_args().functions
     with tempfile.TemporaryDirectory() as root:
         path = path_of(*asyncio.run(record_orders(Path(root))))
-    compiled = {f"orderbook/book/{name}.py" for name in COMPILED}
+    compiled = {f"orderbook/book/{file_of(name)}" for name in COMPILED}
     for file, functions in path.items():
         print(f"{file} (compiled)" if file in compiled else file)
         if with_functions:

@@ -15,7 +15,7 @@ from time import process_time
 
 from orderbook.bench.engine import EntryContext, open_book
 from orderbook.book import FORM, Assets, Command, Deposit, OrderBook, References, RequestWithdrawal, SettleWithdrawal
-from raftgroup.groups.settings import Settings, shares
+from raftgroup.groups.state.settings import Settings, shares
 
 BATCH = 1000  # transfers
 TRADERS = 10_000

@@ -13,7 +13,7 @@ from typing import Any
 
 from orderbook.bench.order_flow import MIX, PAIRS, TRADERS, OrderFlow
 from orderbook.book import FORM, Assets, Deposit, OrderBook, Role
-from orderbook.book.codec import encode_commands, pack
+from orderbook.book.messages.codec import encode_commands, pack
 from raftgroup.state_machine import ApplyContext
 
 __all__ = ["MIX", "measure"]

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from random import Random
 
-from orderbook.book import constants as c
-from orderbook.book.commands import CancelOrder, Command, Order, PairSpec, PlaceOrder, Row
-from orderbook.book.enums import Side, TimeInForce
-from orderbook.book.events import Fill
-from orderbook.book.raw_events import KIND, position_of
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.commands import CancelOrder, Command, Order, PairSpec, PlaceOrder, Row
+from orderbook.book.messages.enums import Side, TimeInForce
+from orderbook.book.messages.events import Fill
+from orderbook.book.messages.raw_events import KIND, position_of
 from raftgroup.state_machine import RawEvent
 
 MIX = "55 % new, 35 % cancel, 10 % crossing; 10 pairs, 200 traders"

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from orderbook.book import Accepted, EventKind
-from orderbook.book.levels import LevelBook
-from orderbook.book.raw_events import KIND, OFFSET, position_of
+from orderbook.book.messages.levels import LevelBook
+from orderbook.book.messages.raw_events import KIND, OFFSET, position_of
 from raftgroup.state_machine import RawEvent
 
 MAX_ORDERS = 1 << 30  # of one run; ids beyond belong to other clients

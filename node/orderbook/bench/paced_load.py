@@ -8,9 +8,9 @@ from time import perf_counter
 
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
-from orderbook.book.codec import pack
+from orderbook.book.messages.codec import pack
 from orderbook.client.async_client import AsyncClient
-from orderbook.client.feed import Feed
+from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import LoggedEvent
 from orderbook.protocol.order_frames import BatchAnswer

@@ -23,8 +23,8 @@ from orderbook.bench.nodes import (
     until_applied,
 )
 from orderbook.bench.order_flow import MIX, OrderFlow, command_of
-from orderbook.book.codec import pack
-from orderbook.book.commands import Row
+from orderbook.book.messages.codec import pack
+from orderbook.book.messages.commands import Row
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.order_frames import BatchAnswer
 from orderbook.server.local_group import LocalGroup

@@ -40,8 +40,9 @@ constants, _compiled          limits and codes; the choice of the compiled or in
 from __future__ import annotations
 
 from orderbook.book._compiled import FORM  # must be first: it selects the form of the other modules
-from orderbook.book.codec import encode_commands
-from orderbook.book.commands import (
+from orderbook.book.machine import OrderBook
+from orderbook.book.messages.codec import encode_commands
+from orderbook.book.messages.commands import (
     AmendOrder,
     CancelAll,
     CancelAllAfter,
@@ -75,8 +76,8 @@ from orderbook.book.commands import (
     Suspend,
     VoidWithdrawal,
 )
-from orderbook.book.constants import FEE_ACCOUNT
-from orderbook.book.enums import (
+from orderbook.book.messages.constants import FEE_ACCOUNT
+from orderbook.book.messages.enums import (
     CancelReason,
     EventKind,
     Execution,
@@ -89,7 +90,7 @@ from orderbook.book.enums import (
     TransferStatus,
     TransferType,
 )
-from orderbook.book.events import (
+from orderbook.book.messages.events import (
     Accepted,
     AccountClosed,
     AccountOpened,
@@ -124,12 +125,12 @@ from orderbook.book.events import (
     Transferred,
     TransferRepeated,
 )
-from orderbook.book.lists import OpenOrders, Traders
-from orderbook.book.machine import OrderBook
-from orderbook.book.mailbox_commands import Append, Attach, Deliver, DropMailbox
-from orderbook.book.mailboxes import Mailboxes, MailboxItem, MailboxItems, MailboxPage, MailboxView
-from orderbook.book.order_state import OrderState
-from orderbook.book.queries import (
+from orderbook.book.messages.mailbox_commands import Append, Attach, Deliver, DropMailbox
+from orderbook.book.messages.raw_events import from_json, to_json, typed
+from orderbook.book.messages.results import CommandResult
+from orderbook.book.reads.lists import OpenOrders, Traders
+from orderbook.book.reads.order_state import OrderState
+from orderbook.book.reads.queries import (
     Assets,
     Balances,
     BrokenLaws,
@@ -149,9 +150,8 @@ from orderbook.book.queries import (
     TopOfBook,
     Withdrawals,
 )
-from orderbook.book.raw_events import from_json, to_json, typed
-from orderbook.book.restrictions import Suspension
-from orderbook.book.results import CommandResult
+from orderbook.book.state.mailboxes import Mailboxes, MailboxItem, MailboxItems, MailboxPage, MailboxView
+from orderbook.book.state.restrictions import Suspension
 from raftgroup.roles import Role
 
 __all__ = [

@@ -25,46 +25,46 @@ if TYPE_CHECKING:
 else:  # when interpreted, the original conversions are slow Python functions
     i16 = i32 = u8 = int
 
-__all__ = ["COMPILED", "FORM", "OPTION", "digest", "i16", "i32", "library_name", "u8"]
+__all__ = ["COMPILED", "FORM", "OPTION", "digest", "file_of", "i16", "i32", "library_name", "u8"]
 
 COMPILED = (
-    "accounts",
-    "administration",
-    "amounts",
-    "assets",
-    "command_fields",
-    "command_reader",
-    "constants",
-    "deliveries",
-    "directory",
-    "endings",
-    "event_json",
-    "event_writer",
-    "execution",
-    "finished",
-    "ledger",
-    "mass_cancel",
-    "matching",
-    "minimum_tree",
-    "order_checks",
-    "order_index",
-    "order_reader",
+    "messages.command_fields",
+    "messages.constants",
     "order_rows",
-    "order_table",
-    "orders",
-    "pairs",
-    "pending_cancels",
-    "references",
-    "reservations",
-    "restrictions",
+    "reads.event_json",
+    "reads.visibility",
+    "rules.accounts",
+    "rules.administration",
+    "rules.assets",
+    "rules.cancels",
+    "rules.deliveries",
+    "rules.execution",
+    "rules.finished",
+    "rules.mass_cancel",
+    "rules.matching",
+    "rules.order_checks",
+    "rules.order_reader",
+    "rules.trading",
+    "rules.transfers",
     "snapshots",
-    "state",
-    "state_hash",
-    "stops",
-    "timers",
-    "trading",
-    "transfers",
-    "visibility",
+    "state.amounts",
+    "state.book",
+    "state.command_reader",
+    "state.directory",
+    "state.event_writer",
+    "state.ledger",
+    "state.minimum_tree",
+    "state.order_index",
+    "state.order_table",
+    "state.orders",
+    "state.pairs",
+    "state.pending_cancels",
+    "state.references",
+    "state.reservations",
+    "state.restrictions",
+    "state.state_hash",
+    "state.stops",
+    "state.timers",
 )
 LIBRARY = "compiled_"
 OPTION = "orderbook_interpreted"
@@ -72,11 +72,16 @@ OPTION = "orderbook_interpreted"
 _log = getLogger("orderbook.book")
 
 
+def file_of(name: str, suffix: str = ".py") -> str:
+    """Return the path of a module of ``COMPILED``, relative to this folder."""
+    return name.replace(".", "/") + suffix
+
+
 def digest(directory: Path) -> str:
     """Return a digest of the sources of the compiled modules."""
     sources = sha256()
     for name in COMPILED:
-        sources.update((directory / f"{name}.py").read_bytes())
+        sources.update((directory / file_of(name)).read_bytes())
     return sources.hexdigest()[:16]
 
 
@@ -106,8 +111,9 @@ def _load() -> bool:
     except (ImportError, ValueError) as error:
         _log.warning("cannot load the compiled engine, so it runs many times slower; build it again: %s", error)
         for name in COMPILED:
-            sys.modules.pop(f"{__package__}.{name}", None)
-            vars(sys.modules[__package__]).pop(name, None)
+            package, _, module = f"{__package__}.{name}".rpartition(".")
+            sys.modules.pop(f"{package}.{module}", None)
+            vars(import_module(package)).pop(module, None)
         return False
     return True
 
@@ -121,10 +127,10 @@ class _SourceFinder(MetaPathFinder):
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        package, _, name = fullname.rpartition(".")
-        if package != __package__ or name not in COMPILED:
+        name = fullname.removeprefix(f"{__package__}.")
+        if name == fullname or name not in COMPILED:
             return None
-        return spec_from_file_location(fullname, self._directory / f"{name}.py")
+        return spec_from_file_location(fullname, self._directory / file_of(name))
 
 
 FORM = choose(Path(__file__).parent) if __package__ else "not imported"  # the build loads this file alone

@@ -19,22 +19,22 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from orderbook.book.codec import encode_commands, holds_commands
-from orderbook.book.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
-from orderbook.book.constants import NEVER, VERSION
-from orderbook.book.finished import kept_objects
-from orderbook.book.lists import OpenOrders, Traders, page_of
-from orderbook.book.mailboxes import Key, Mailboxes, MailboxItems
-from orderbook.book.mass_cancel import clear_session
-from orderbook.book.orders import LiveOrder, release
-from orderbook.book.queries import Statistics, answer, statistics
-from orderbook.book.raw_events import typed
-from orderbook.book.restrictions import Revocations
-from orderbook.book.results import CommandResult
+from orderbook.book.messages.codec import encode_commands, holds_commands
+from orderbook.book.messages.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
+from orderbook.book.messages.constants import NEVER, VERSION
+from orderbook.book.messages.raw_events import typed
+from orderbook.book.messages.results import CommandResult
+from orderbook.book.reads.lists import OpenOrders, Traders, page_of
+from orderbook.book.reads.queries import Statistics, answer, statistics
+from orderbook.book.reads.visibility import visible
+from orderbook.book.rules.finished import kept_objects
+from orderbook.book.rules.mass_cancel import clear_session
+from orderbook.book.rules.trading import end_step, only_cancels, run_batch, run_tick
 from orderbook.book.snapshots import dump, load
-from orderbook.book.state import Book
-from orderbook.book.trading import end_step, only_cancels, run_batch, run_tick
-from orderbook.book.visibility import visible
+from orderbook.book.state.book import Book
+from orderbook.book.state.mailboxes import Key, Mailboxes, MailboxItems
+from orderbook.book.state.orders import LiveOrder, release
+from orderbook.book.state.restrictions import Revocations
 from raftgroup.state_machine import ApplyContext, RawEvent
 
 _RELEASED_PER_SLICE = 2_000

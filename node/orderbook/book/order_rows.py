@@ -15,9 +15,9 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from orderbook.book.constants import BID, NEVER
-from orderbook.book.orders import Details, LiveOrder, Trader, Trigger
-from orderbook.book.pairs import Pair
+from orderbook.book.messages.constants import BID, NEVER
+from orderbook.book.state.orders import Details, LiveOrder, Trader, Trigger
+from orderbook.book.state.pairs import Pair
 
 SESSION_AT: Final = 7
 _DETAILS_AT: Final = 19

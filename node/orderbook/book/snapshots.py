@@ -42,17 +42,17 @@ from typing import Any
 import msgpack
 from mypy_extensions import i64
 
-from orderbook.book.accounts import change_balance, need
-from orderbook.book.assets import connect_assets
-from orderbook.book.constants import OK, STATUS_WAITING
-from orderbook.book.finished import keep, kept_orders, reserve
-from orderbook.book.ledger import Request
+from orderbook.book.messages.constants import OK, STATUS_WAITING
 from orderbook.book.order_rows import SESSION_AT, from_row, has_partner, to_row
-from orderbook.book.orders import LiveOrder, Trader
-from orderbook.book.pairs import Pair
-from orderbook.book.pending_cancels import TraderCancel
-from orderbook.book.restrictions import Suspension
-from orderbook.book.state import Book
+from orderbook.book.rules.accounts import change_balance, need
+from orderbook.book.rules.assets import connect_assets
+from orderbook.book.rules.finished import keep, kept_orders, reserve
+from orderbook.book.state.book import Book
+from orderbook.book.state.ledger import Request
+from orderbook.book.state.orders import LiveOrder, Trader
+from orderbook.book.state.pairs import Pair
+from orderbook.book.state.pending_cancels import TraderCancel
+from orderbook.book.state.restrictions import Suspension
 from raftgroup.packing import unpack
 
 FORMAT = 1

@@ -25,58 +25,68 @@ from typing import Any
 
 import typer
 
-from orderbook.cli.output import run_program
-from orderbook.cli.program import Command, Subcommands, build, importing
+from orderbook.cli.framework.output import run_program
+from orderbook.cli.framework.program import Command, Subcommands, build, importing
 
 # heading of --help -> (module, its commands)
 _COMMANDS: dict[str, tuple[tuple[str, tuple[str, ...]], ...]] = {
-    "Try it": (("sandbox", ("sandbox",)), ("demo", ("demo",))),
-    "Run a group": (("local", ("local",)), ("node", ("node",)), ("history", ("history",))),
+    "Try it": (("run.sandbox", ("sandbox",)), ("run.demo", ("demo",))),
+    "Run a group": (("run.local", ("local",)), ("run.node", ("node",)), ("run.history", ("history",))),
     "Trade": (
-        ("place", ("place", "oco")),
-        ("orders", ("cancel", "cancel-after", "amend", "orders")),
+        ("trade.place", ("place", "oco")),
+        ("trade.orders", ("cancel", "cancel-after", "amend", "orders")),
         ("replay.command", ("replay",)),
     ),
     "Accounts": (
-        ("open_account", ("open-account",)),
-        ("traders", ("traders",)),
-        ("accounts", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
+        ("venue.open_account", ("open-account",)),
+        ("venue.traders", ("traders",)),
+        ("venue.accounts", ("balances", "deposit", "withdraw", "withdrawals", "move", "transfer", "assets")),
     ),
-    "End of day": (("reports", ("statement", "report")),),
-    "Market data": (("market", ("book", "fills", "trades", "candles", "pairs")), ("watch.command", ("watch",))),
+    "End of day": (("venue.reports", ("statement", "report")),),
+    "Market data": (("trade.market", ("book", "fills", "trades", "candles", "pairs")), ("watch.command", ("watch",))),
     "Administer a group": (
-        ("status", ("status",)),
-        ("admin", ("admin",)),
-        ("audit", ("audit",)),
+        ("group.status", ("status",)),
+        ("group.admin", ("admin",)),
+        ("venue.audit", ("audit",)),
         ("archive.command", ("archive",)),
     ),
     "Test and measure": (
         ("match.command", ("match",)),
-        ("population", ("population",)),
-        ("soak", ("load-test",)),
-        ("bench", ("bench",)),
+        ("run.population", ("population",)),
+        ("measure.load_test", ("load-test",)),
+        ("measure.bench", ("bench",)),
     ),
-    "Access": (("tokens", ("token", "keys")), ("gateway", ("gateway",)), ("api_keys", ("api-keys",))),
+    "Access": (("venue.tokens", ("token", "keys")), ("run.gateway", ("gateway",)), ("venue.api_keys", ("api-keys",))),
 }
 _CLIENTS = (
     "replay.command",
-    "place",
-    "orders",
-    "accounts",
-    "open_account",
-    "traders",
-    "reports",
-    "market",
+    "trade.place",
+    "trade.orders",
+    "venue.accounts",
+    "venue.open_account",
+    "venue.traders",
+    "venue.reports",
+    "trade.market",
     "watch.command",
-    "status",
-    "audit",
-    "soak",
-    "history",
-    "population",
+    "group.status",
+    "venue.audit",
+    "measure.load_test",
+    "run.history",
+    "run.population",
 )  # connect to a group
 _PORTABLE = (
-    *("place", "orders", "accounts", "traders", "reports", "market", "watch.command", "status", "audit"),
-    *("match.command", "tokens"),
+    *(
+        "trade.place",
+        "trade.orders",
+        "venue.accounts",
+        "venue.traders",
+        "venue.reports",
+        "trade.market",
+        "watch.command",
+        "group.status",
+        "venue.audit",
+    ),
+    *("match.command", "venue.tokens"),
 )  # also run on Windows
 
 
@@ -107,7 +117,7 @@ def _load(module: str, name: str) -> Callable[..., Any] | Subcommands:
     loaded = import_module(f"orderbook.cli.{module}")
     command: Callable[..., Any] | Subcommands = getattr(loaded, name.replace("-", "_"))
     if module in _CLIENTS:
-        command = import_module("orderbook.cli.connection").with_credentials(command)
+        command = import_module("orderbook.cli.framework.connection").with_credentials(command)
     return command
 
 

@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, Any, Self
 import aiohttp
 
 from orderbook.book import DropMailbox, MailboxView, Revoke, TokensRevoked
-from orderbook.client.addresses import LOCAL_NODES, node_urls
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import GroupError, OutcomeUnknown
-from orderbook.client.feed import Feed
-from orderbook.client.http import ANSWER_BYTES
-from orderbook.client.mailboxes import MailboxSession
 from orderbook.client.records import AuditRecord
-from orderbook.client.remote import HISTORY_ROWS, Remote, Settings
 from orderbook.client.trading import AsyncTrading
+from orderbook.client.transport.addresses import LOCAL_NODES, node_urls
+from orderbook.client.transport.feed import Feed
+from orderbook.client.transport.http import ANSWER_BYTES
+from orderbook.client.transport.mailboxes import MailboxSession
+from orderbook.client.transport.remote import HISTORY_ROWS, Remote, Settings
 from orderbook.protocol.feed_frames import FeedKind
 from raftgroup.sessions.client import SessionClient
 from raftgroup.tracing import Tracer

@@ -10,8 +10,8 @@ from decimal import Decimal
 from typing import Any
 
 from orderbook.book import PairSpec
-from orderbook.book.constants import BASIS_POINTS, DEFAULT_DECIMALS, MAX_INTEGER
-from orderbook.book.queries import PairView
+from orderbook.book.messages.constants import BASIS_POINTS, DEFAULT_DECIMALS, MAX_INTEGER
+from orderbook.book.reads.queries import PairView
 from orderbook.client.pairs import EXACT, MILLIONTH, Amount, Pair, Step, decimal_of, plain, steps_of
 from orderbook.protocol.strict import true_or_false, whole_number
 

@@ -11,8 +11,8 @@ from numbers import Integral
 from typing import Any
 
 from orderbook.book import PairDefined, Rejected, RejectReason, Side
-from orderbook.book.constants import MAX_AMOUNT, MAX_INTEGER
-from orderbook.book.queries import PairView
+from orderbook.book.messages.constants import MAX_AMOUNT, MAX_INTEGER
+from orderbook.book.reads.queries import PairView
 from orderbook.protocol import strict
 
 Amount = Decimal | str | int

@@ -10,9 +10,9 @@ from urllib.parse import quote
 import msgspec
 
 from orderbook import book
-from orderbook.book.lists import MAX_PAGE, Page, TraderView
-from orderbook.book.queries import AccountView, AssetView, BalanceView, BookView, PairView
-from orderbook.book.raw_events import AMOUNT_FIELDS
+from orderbook.book.messages.raw_events import AMOUNT_FIELDS
+from orderbook.book.reads.lists import MAX_PAGE, Page, TraderView
+from orderbook.book.reads.queries import AccountView, AssetView, BalanceView, BookView, PairView
 from orderbook.client.records import Trade
 
 Document = dict[str, Any]

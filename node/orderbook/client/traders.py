@@ -15,8 +15,8 @@ from orderbook.book import (
     OrderState,
     Traders,
 )
-from orderbook.book.lists import MAX_PAGE
-from orderbook.book.queries import checked_limit
+from orderbook.book.reads.lists import MAX_PAGE
+from orderbook.book.reads.queries import checked_limit
 from orderbook.client.backend import Consistency, Converting
 from orderbook.client.records import Balance, Page, Trader
 

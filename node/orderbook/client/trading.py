@@ -40,7 +40,7 @@ from orderbook.book import (
     TopOfBook,
     Transferred,
 )
-from orderbook.book.constants import DEFAULT_DECIMALS
+from orderbook.book.messages.constants import DEFAULT_DECIMALS
 from orderbook.client.backend import Consistency, Document, Result, Start
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pair_settings import pair_spec, read_settings

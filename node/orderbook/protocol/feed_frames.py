@@ -36,8 +36,8 @@ from typing import Any, NamedTuple
 import msgpack
 import msgspec
 
-from orderbook.book.enums import Side
-from orderbook.book.event_json import event_json
+from orderbook.book.messages.enums import Side
+from orderbook.book.reads.event_json import event_json
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from raftgroup.packing import shown
 

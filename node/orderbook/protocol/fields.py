@@ -13,7 +13,7 @@ from typing import Annotated, Any, Literal, Self
 from msgspec import Meta
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, model_validator
 
-from orderbook.book.constants import (
+from orderbook.book.messages.constants import (
     BASIS_POINTS,
     MAX_CHOSEN_ID,
     MAX_DECIMALS,

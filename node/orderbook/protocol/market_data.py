@@ -9,10 +9,10 @@ from typing import Any, NamedTuple
 
 from sortedcontainers import SortedDict
 
-from orderbook.book.enums import Side
-from orderbook.book.events import Event
-from orderbook.book.levels import LevelChange
-from orderbook.book.raw_events import to_json, typed
+from orderbook.book.messages.enums import Side
+from orderbook.book.messages.events import Event
+from orderbook.book.messages.levels import LevelChange
+from orderbook.book.messages.raw_events import to_json, typed
 from raftgroup.state_machine import RawEvent
 
 EventSequence = tuple[int, int]  # log index, ordinal of the event in its entry

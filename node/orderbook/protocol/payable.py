@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orderbook.book.queries import TransferState, Withdrawal
+from orderbook.book.reads.queries import TransferState, Withdrawal
 
 
 def is_payable(withdrawal: Withdrawal, safe_index: int) -> bool:

@@ -16,7 +16,7 @@ from orderbook.book import (
     TransferStatus,
     TransferType,
 )
-from orderbook.book.raw_events import AMOUNT_FIELDS, LAYOUTS, Layout, enum_in
+from orderbook.book.messages.raw_events import AMOUNT_FIELDS, LAYOUTS, Layout, enum_in
 from orderbook.protocol import fields as f
 from orderbook.protocol.archive_responses import Forced, GroupArchive, GroupBootstrap, GroupDemotion, GroupOrigin
 from raftgroup.storage import Health

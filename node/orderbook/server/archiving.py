@@ -7,7 +7,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook.protocol.tokens import read_private_key
-from orderbook.server.api.history_link import HistoryLink
+from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.configuration import ArchiveSection, NodeConfiguration
 from orderbook.server.credentials import CredentialError
 from raftgroup.archive.bucket import Bucket
@@ -19,7 +19,7 @@ from raftgroup.archive.target import parse_target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.state import Applied
+from raftgroup.groups.state.replicated import Applied
 from raftgroup.runtime import Runtime
 from raftgroup.state_machine import ByteStateMachine
 

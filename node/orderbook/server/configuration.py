@@ -4,7 +4,7 @@ Flags override variables, and variables override the file. The variable of a key
 capitals, with ``__`` between its parts: ``raft.tick`` is ``ORDERBOOK_RAFT__TICK``.
 
 Members may have different configurations, so no key may affect how log entries are applied. Settings of the replicated
-state are in ``groups.settings`` and change through the log.
+state are in ``groups.state.settings`` and change through the log.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ from pydantic import (
 
 from orderbook.protocol import patterns, strict
 from orderbook.protocol.patterns import LOOPBACK
-from orderbook.server.api.access import HostNames, host_of
-from orderbook.server.api.websockets import MAX_STREAMS, MAX_STREAMS_PER_PRINCIPAL
+from orderbook.server.api.http.access import HostNames, host_of
+from orderbook.server.api.streams.websockets import MAX_STREAMS, MAX_STREAMS_PER_PRINCIPAL
 from orderbook.server.initial_market import order_book, parse_asset, parse_pair
 from raftgroup.archive.target import parse_target
 from raftgroup.network.addresses import is_address

@@ -1,4 +1,4 @@
-"""The connection of a client to a node, as the streams use it. ``server.api.websockets`` implements it."""
+"""The connection of a client to a node, as the streams use it. ``server.api.streams.websockets`` implements it."""
 
 from __future__ import annotations
 

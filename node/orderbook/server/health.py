@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from orderbook.server.api.access import Access
 from orderbook.server.api.application import HttpStatistics
+from orderbook.server.api.http.access import Access
 from orderbook.server.credentials import CredentialWatcher
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.loop_lag import LoopLag

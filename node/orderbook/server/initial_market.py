@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from orderbook.book import OrderBook, PairSpec, Role, typed
-from orderbook.book.assets import supply_limit
-from orderbook.book.constants import MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
-from orderbook.book.events import Rejected
+from orderbook.book.messages.constants import MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
+from orderbook.book.messages.events import Rejected
+from orderbook.book.rules.assets import supply_limit
 from orderbook.client.pair_settings import SETTINGS, pair_spec, parse_settings
 from orderbook.protocol import patterns
-from raftgroup.groups.settings import Settings, shares
+from raftgroup.groups.state.settings import Settings, shares
 from raftgroup.state_machine import ApplyContext
 
 _STEPS = ("tick", "lot")

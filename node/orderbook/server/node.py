@@ -23,11 +23,11 @@ from aiohttp import web
 from orderbook.book import FORM
 from orderbook.installation import INTERPRETED, missing_extra
 from orderbook.server import logs
-from orderbook.server.api.access import Access, OpenAccess, TokenAccess
 from orderbook.server.api.application import HTTP_STATISTICS, client_application
-from orderbook.server.api.history_link import HistoryLink
-from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
-from orderbook.server.api.websockets import ClientSockets
+from orderbook.server.api.http.access import Access, OpenAccess, TokenAccess
+from orderbook.server.api.http.history_link import HistoryLink
+from orderbook.server.api.streams.order_stream import ORDER_STREAM_STATISTICS
+from orderbook.server.api.streams.websockets import ClientSockets
 from orderbook.server.archiving import signing_key_of, source_of, start_archiver, with_unarchived_log
 from orderbook.server.configuration import NodeConfiguration, StreamsSection
 from orderbook.server.credentials import CredentialError, CredentialFiles, Credentials, CredentialWatcher, load
@@ -42,10 +42,10 @@ from orderbook.server.probes import probe_application
 from orderbook.server.state_logger import StateLogger
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.groups.identity import group_id
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.snapshots import ContradictoryData
+from raftgroup.groups.replica.snapshots import ContradictoryData
 from raftgroup.network.addresses import join_address
 from raftgroup.network.http_server import HttpServer, room_for_connections
 from raftgroup.network.peers import Peers

@@ -20,10 +20,10 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from orderbook.server.api.access import HostNames
+from orderbook.server.api.http.access import HostNames
 from orderbook.server.health import NodeHealth
 from orderbook.server.metrics.exposition import Metrics, Scraper
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.runtime import Runtime
 
 STALLED_SECONDS = 5.0

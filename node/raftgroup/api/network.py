@@ -13,10 +13,10 @@ from raftgroup.api.group import Group
 from raftgroup.api.typed_machine import StateMachine, TypedMachine
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.groups.identity import group_id
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.network.discovery import Discovery
 from raftgroup.network.peers import Peers
 from raftgroup.network.types import NetworkOptions

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.objects import EMPTY_STATE, LogName, SnapshotName
-from raftgroup.groups.archive_state import Branch, Gap
+from raftgroup.groups.state.archive_state import Branch, Gap
 
 DAY_MS = 86_400_000
 UNREAD_DAYS = 7  # for which retention waits for a reader, in addition to ``Retention.days``

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from raftgroup.archive.objects import Damaged, SnapshotName
 from raftgroup.archive.reader import Archive
-from raftgroup.groups.archive_state import Position
+from raftgroup.groups.state.archive_state import Position
 from raftgroup.runtime import Worker
 
 

@@ -25,7 +25,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from msgspec import Struct
 
 from raftgroup.archive.bucket import ArchiveError, Reason
-from raftgroup.groups.archive_state import Branch
+from raftgroup.groups.state.archive_state import Branch
 from raftgroup.raft import Entry
 
 FORMAT = 1

@@ -26,10 +26,10 @@ from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.fences import Fence, Fenced, claim, create_fence, read_fence, succeed
 from raftgroup.archive.objects import Log, branch_name, encode, public_key_of
 from raftgroup.archive.reader import Archive, incarnations_in
-from raftgroup.groups.archive_state import Branch, Change, Claimed, Left, Opened, encode_record
+from raftgroup.groups.lifecycle.recovery import RecoveryRefused
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.recovery import RecoveryRefused
-from raftgroup.groups.replica import Replica
+from raftgroup.groups.replica.replica import Replica
+from raftgroup.groups.state.archive_state import Branch, Change, Claimed, Left, Opened, encode_record
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import GroupError

@@ -22,7 +22,7 @@ from raftgroup.archive.objects import (
     decode,
 )
 from raftgroup.archive.target import Target, time_text
-from raftgroup.groups.archive_state import Branch
+from raftgroup.groups.state.archive_state import Branch
 from raftgroup.raft import Entry, EntryKind
 from raftgroup.roles import Role
 from raftgroup.runtime import Worker, run_on
@@ -162,7 +162,7 @@ async def _last_until(archive: Archive, chain: Chain, time_ms: int) -> int:
 
 
 def _log_times(entries: Iterable[Entry], now_ms: int) -> Iterator[tuple[int, int]]:
-    """Yield index and log time of each entry, by the rules of ``groups.state``."""
+    """Yield index and log time of each entry, by the rules of ``groups.state.replicated``."""
     for index, _, kind, payload in entries:
         if payload and kind != EntryKind.CONFIGURATION:
             envelope = decode_entry(payload)

@@ -24,7 +24,7 @@ from raftgroup.archive.objects import (
 )
 from raftgroup.archive.reader import Archive, index_of, reading
 from raftgroup.archive.target import Target, time_text
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.raft import Entry, EntryKind
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.state import Result

@@ -1,4 +1,4 @@
-"""The first state of a new group, from the archive of another one. ``groups.source`` starts the group with it.
+"""The first state of a new group, from the archive of another one. ``groups.lifecycle`` starts the group with it.
 
 A restore replays the archive up to its target. A standby replays it to its end, and then applies each new object until
 it is promoted. Neither writes to the disk, so a node that restarts begins again. Errors are reported and retried.
@@ -24,8 +24,8 @@ from raftgroup.archive.replay import Replay
 from raftgroup.archive.takeover import fences_after, pass_fences, refuse_if_fenced, refuse_if_unreadable
 from raftgroup.archive.target import END, Target
 from raftgroup.backoff import Backoff
-from raftgroup.groups.archive_state import Branch, Origin, Promotion, Takeover
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.archive_state import Branch, Origin, Promotion, Takeover
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.runtime import Runtime
 from raftgroup.state_machine import ByteStateMachine
 

@@ -34,10 +34,10 @@ from raftgroup.archive.holes import find_hole
 from raftgroup.archive.objects import Damaged, Log, LogName, Snapshot, SnapshotName, encode
 from raftgroup.archive.ownership import Ownership, change, propose
 from raftgroup.backoff import Backoff
-from raftgroup.groups.archive_state import MAX_CUTS, Branch, Cut, Demotion, Hole, Position, encode_record
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica import Replica
-from raftgroup.groups.state import Applied
+from raftgroup.groups.replica.replica import Replica
+from raftgroup.groups.state.archive_state import MAX_CUTS, Branch, Cut, Demotion, Hole, Position, encode_record
+from raftgroup.groups.state.replicated import Applied
 from raftgroup.raft import Entry
 from raftgroup.runtime import run_on
 from raftgroup.sessions.envelope import EntryType

@@ -12,10 +12,10 @@ import asyncio
 from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
-from raftgroup.groups.archive_state import Origin, Promotion
-from raftgroup.groups.leadership import VersionRaise
+from raftgroup.groups.leader.leadership import VersionRaise
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica import Phase, Replica
+from raftgroup.groups.replica.replica import Phase, Replica
+from raftgroup.groups.state.archive_state import Origin, Promotion
 from raftgroup.raft import Configuration, Member, MembershipRejected, NotLeader, RaftRole, RawNode
 from raftgroup.raft.errors import TransferRejected
 from raftgroup.raft.progress import ProgressState, ProgressStatus

@@ -8,7 +8,7 @@ from hmac import digest
 
 import msgpack
 
-from raftgroup.groups.archive_state import Origin, encode_record
+from raftgroup.groups.state.archive_state import Origin, encode_record
 from raftgroup.raft.types import Member
 
 MAX_MEMBER_ID = (1 << 63) - 1

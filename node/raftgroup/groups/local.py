@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import msgpack
 
-from raftgroup.groups.replica import Replica
+from raftgroup.groups.replica.replica import Replica
 from raftgroup.roles import Role
 from raftgroup.sessions.client import Answered, Opened
 from raftgroup.sessions.envelope import MAX_PRINCIPAL_BYTES, EntryType, Request

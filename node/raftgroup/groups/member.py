@@ -14,9 +14,8 @@ from typing import Any, NamedTuple, Protocol
 from raftgroup.groups.batches import Sequenced, by_command, in_batches, results_of
 from raftgroup.groups.frames import FrameKind
 from raftgroup.groups.identity import MAX_MEMBER_ID
-from raftgroup.groups.local import LocalTransport
-from raftgroup.groups.membership import GroupSetup, Membership
-from raftgroup.groups.recovery import (
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup, Membership
+from raftgroup.groups.lifecycle.recovery import (
     ASK_SECONDS,
     Note,
     RecoveryRefused,
@@ -25,9 +24,10 @@ from raftgroup.groups.recovery import (
     longer_logs,
     recovered_identity,
 )
-from raftgroup.groups.replica import Phase, Replica
-from raftgroup.groups.source import Source
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.lifecycle.source import Source
+from raftgroup.groups.local import LocalTransport
+from raftgroup.groups.replica.replica import Phase, Replica
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.raft import Configuration, Entry, HardState, Member, encode_configuration
 from raftgroup.runtime import Conditions, run_on
 from raftgroup.sessions.client import SessionClient

@@ -15,7 +15,7 @@ rest   msgpack array of ``Proposal``; proposals and requests are arrays of their
 Only small batches of commands are joined (``is_joinable``). Every other request gets a separate entry. The body of a
 request is encoded once, by the client, and only copied afterwards.
 
-Log time is used for dates, elapsed time for durations (see ``groups.state``).
+Log time is used for dates, elapsed time for durations (see ``groups.state.replicated``).
 """
 
 from __future__ import annotations
@@ -59,10 +59,10 @@ class EntryType(IntEnum):
     RECOVERY = 12  # ends all sessions and keys after a lost majority; body: msgpack [recovery number, forced]
     SET_LOG_TIME_BACK = 13  # sets log time to the time of this entry, even if it is earlier
     MARK = 14  # the log of the sender has reached an index; body: msgpack int
-    ARCHIVE_CUT = 15  # an object of the archive ends at a consistency check; body: ``groups.archive_state.Cut``
-    ARCHIVED = 16  # the archive is complete up to an index; body: ``groups.archive_state.Position``
+    ARCHIVE_CUT = 15  # an object of the archive ends at a consistency check; body: ``groups.state.archive_state.Cut``
+    ARCHIVED = 16  # the archive is complete up to an index; body: ``groups.state.archive_state.Position``
     RESTORED = 17  # like RECOVERY, in a group that started from an archive; only the first one has an effect
-    ARCHIVE_CHANGED = 18  # the place of the archive, or a hole in it; body: ``groups.archive_state.Change``
+    ARCHIVE_CHANGED = 18  # the place of the archive, or a hole in it; body: ``groups.state.archive_state.Change``
     DEMOTE = 19  # no commands are executed any more; body: msgpack str, the fence that was found, or empty
     UNDEMOTE = 20
 

@@ -22,8 +22,8 @@ from typing import Any
 
 import typer
 
-from orderbook.cli.output import run_program
-from orderbook.cli.program import Command, Subcommands, build, importing
+from orderbook.cli.framework.output import run_program
+from orderbook.cli.framework.program import Command, Subcommands, build, importing
 from orderbook.installation import missing_extra
 
 # heading of --help -> (module, its commands)

@@ -7,9 +7,9 @@ import base64
 from collections.abc import Callable
 from typing import Any
 
-from orderbook.cli import api_keys as commands
-from orderbook.cli.connection import EXIT_UNAVAILABLE
-from orderbook.cli.program import Subcommands
+from orderbook.cli.framework.connection import EXIT_UNAVAILABLE
+from orderbook.cli.framework.program import Subcommands
+from orderbook.cli.venue import api_keys as commands
 from orderbook_operator.api import names
 from orderbook_operator.controller.cluster import POD, SECRET, ClusterError, Conflict, Json
 from orderbook_operator.plugin.client_commands import with_group

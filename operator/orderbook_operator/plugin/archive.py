@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping
 
 import typer
 
-from orderbook.cli.output import make_output_optional
-from orderbook.cli.tables import printable
+from orderbook.cli.framework.output import make_output_optional
+from orderbook.cli.framework.tables import printable
 from orderbook_operator.controller.answers import parse_archive, parse_origin, parse_replay
 from orderbook_operator.controller.archive_status import (
     describe_gaps,

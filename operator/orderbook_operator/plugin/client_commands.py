@@ -10,8 +10,8 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any
 
-from orderbook.cli.connection import use_credentials
-from orderbook.cli.program import Subcommands
+from orderbook.cli.framework.connection import use_credentials
+from orderbook.cli.framework.program import Subcommands
 from orderbook_operator.plugin.endpoints import group_endpoints
 from orderbook_operator.plugin.kubernetes import reports_errors
 from orderbook_operator.plugin.options import (
@@ -31,28 +31,28 @@ _OPTIONS["ca"] = Authorities
 
 # name -> (its module in orderbook.cli, the role of its token, the arguments of its example)
 _COMMANDS = {
-    "place": ("place", "admin", "eth buy ETH/USDC 1.5 3005.00 --trader bob"),
-    "oco": ("place", "admin", "eth sell ETH/USDC 1.5 3100 --stop 2900 --trader bob"),
-    "cancel": ("orders", "admin", "eth 17 --quantity 0.5"),
-    "cancel-after": ("orders", "admin", "eth 60 --trader bob"),
-    "amend": ("orders", "admin", "eth 17 --price 3004.50 --quantity 2"),
-    "orders": ("orders", "admin", "eth ETH/USDC --trader bob"),
-    "traders": ("traders", "admin", "eth al --asset USDC"),
-    "balances": ("accounts", "admin", "eth --trader bob"),
-    "deposit": ("accounts", "admin", "eth bob 2500.50 USDC"),
-    "withdraw": ("accounts", "admin", "eth bob 0.5 ETH"),
-    "withdrawals": ("accounts", "admin", "eth --settle payout-17"),
-    "move": ("accounts", "admin", "eth @fees bob 3 USDC --reason rebate"),
-    "transfer": ("accounts", "admin", "eth payout-17 --wait 30"),
-    "assets": ("accounts", "admin", "eth"),
-    "statement": ("reports", "auditor", "eth --trader bob --day 2026-03-29 --zone Europe/Berlin"),
-    "report": ("reports", "auditor", "eth --day 2026-03-29 --zone Europe/Berlin --csv"),
-    "audit": ("audit", "auditor", "eth --trader bob"),
-    "book": ("market", "observer", "eth ETH/USDC --depth 5"),
-    "fills": ("market", "observer", "eth ETH/USDC --limit 20"),
-    "trades": ("market", "observer", "eth ETH/USDC --limit 20"),
-    "candles": ("market", "observer", "eth ETH/USDC --interval 5m --limit 12"),
-    "pairs": ("market", "admin", "eth --define SOL/USDC --tick 0.01 --lot 0.1"),
+    "place": ("trade.place", "admin", "eth buy ETH/USDC 1.5 3005.00 --trader bob"),
+    "oco": ("trade.place", "admin", "eth sell ETH/USDC 1.5 3100 --stop 2900 --trader bob"),
+    "cancel": ("trade.orders", "admin", "eth 17 --quantity 0.5"),
+    "cancel-after": ("trade.orders", "admin", "eth 60 --trader bob"),
+    "amend": ("trade.orders", "admin", "eth 17 --price 3004.50 --quantity 2"),
+    "orders": ("trade.orders", "admin", "eth ETH/USDC --trader bob"),
+    "traders": ("venue.traders", "admin", "eth al --asset USDC"),
+    "balances": ("venue.accounts", "admin", "eth --trader bob"),
+    "deposit": ("venue.accounts", "admin", "eth bob 2500.50 USDC"),
+    "withdraw": ("venue.accounts", "admin", "eth bob 0.5 ETH"),
+    "withdrawals": ("venue.accounts", "admin", "eth --settle payout-17"),
+    "move": ("venue.accounts", "admin", "eth @fees bob 3 USDC --reason rebate"),
+    "transfer": ("venue.accounts", "admin", "eth payout-17 --wait 30"),
+    "assets": ("venue.accounts", "admin", "eth"),
+    "statement": ("venue.reports", "auditor", "eth --trader bob --day 2026-03-29 --zone Europe/Berlin"),
+    "report": ("venue.reports", "auditor", "eth --day 2026-03-29 --zone Europe/Berlin --csv"),
+    "audit": ("venue.audit", "auditor", "eth --trader bob"),
+    "book": ("trade.market", "observer", "eth ETH/USDC --depth 5"),
+    "fills": ("trade.market", "observer", "eth ETH/USDC --limit 20"),
+    "trades": ("trade.market", "observer", "eth ETH/USDC --limit 20"),
+    "candles": ("trade.market", "observer", "eth ETH/USDC --interval 5m --limit 12"),
+    "pairs": ("trade.market", "admin", "eth --define SOL/USDC --tick 0.01 --lot 0.1"),
     "watch": ("watch.command", "observer", "eth ETH/USDC --depth 8"),
 }
 # name -> the arguments of its example. The operator itself changes members, recovers, demotes and promotes.
@@ -112,7 +112,9 @@ def load(name: str) -> Callable[..., None] | Subcommands:
     """Return the command with this name."""
     if name == "admin":
         help = "Halt trading, and manage limits, leader and archive.\n\nExample: kubectl orderbook admin halt eth --all"
-        commands = [for_group(_function("admin", one), "admin", f"admin {one} {rest}") for one, rest in _ADMIN.items()]
+        commands = [
+            for_group(_function("group.admin", one), "admin", f"admin {one} {rest}") for one, rest in _ADMIN.items()
+        ]
         for one, (original, rest) in _OF_ARCHIVE.items():
             commands.append(for_group(_function("archive.control", original), "admin", f"admin {one} {rest}"))
             commands[-1].__name__ = one.replace("-", "_")

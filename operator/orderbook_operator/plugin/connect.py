@@ -14,8 +14,8 @@ from typing import Annotated
 
 import typer
 
-from orderbook.cli.connection import EXIT_USAGE
-from orderbook.cli.tokens import RoleName
+from orderbook.cli.framework.connection import EXIT_USAGE
+from orderbook.cli.venue.tokens import RoleName
 from orderbook.server.local_tls import write_private
 from orderbook_operator.plugin.endpoints import TOKEN_SECONDS, Endpoints, group_endpoints
 from orderbook_operator.plugin.kubernetes import CommandError, reports_errors

@@ -18,8 +18,8 @@ import aiohttp
 import typer
 from kubernetes.aio.client import ApiException, CoreV1Api, VersionApi
 
-from orderbook.cli.connection import EXIT_USAGE
-from orderbook.cli.output import check_files, make_output_optional
+from orderbook.cli.framework.connection import EXIT_USAGE
+from orderbook.cli.framework.output import check_files, make_output_optional
 from orderbook_operator.api import names
 from orderbook_operator.controller.cluster import (
     CLAIM,

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from orderbook.cli.connection import EXIT_UNAVAILABLE, EXIT_USAGE
+from orderbook.cli.framework.connection import EXIT_UNAVAILABLE, EXIT_USAGE
 from orderbook.client.credentials import ClientCredentials
 from orderbook_operator.api import names
 from orderbook_operator.api.resource import OrderBookGroup

@@ -18,8 +18,8 @@ import typer
 from kubernetes.aio import config
 from kubernetes.aio.client import ApiClient, Configuration
 
-from orderbook.cli.connection import EXIT_REJECTED, EXIT_UNAVAILABLE, EXIT_USAGE, fail
-from orderbook.cli.output import EXIT_OUTCOME_UNKNOWN, make_output_optional
+from orderbook.cli.framework.connection import EXIT_REJECTED, EXIT_UNAVAILABLE, EXIT_USAGE, fail
+from orderbook.cli.framework.output import EXIT_OUTCOME_UNKNOWN, make_output_optional
 from orderbook_operator.api import names
 from orderbook_operator.api.resource import OrderBookGroup, ResourceError
 from orderbook_operator.controller.cluster import (

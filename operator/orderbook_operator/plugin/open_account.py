@@ -8,9 +8,9 @@ from typing import Annotated
 
 import typer
 
-from orderbook.cli import api_keys
-from orderbook.cli.connection import EXIT_USAGE, Patience, use_credentials
-from orderbook.cli.open_account import (
+from orderbook.cli.framework.connection import EXIT_USAGE, Patience, use_credentials
+from orderbook.cli.venue import api_keys
+from orderbook.cli.venue.open_account import (
     Existing,
     GatewayAccess,
     GatewayUrl,
@@ -19,7 +19,7 @@ from orderbook.cli.open_account import (
     certificates_in,
     open_with,
 )
-from orderbook.cli.tokens import parse_duration
+from orderbook.cli.venue.tokens import parse_duration
 from orderbook_operator.addons.workload import connection
 from orderbook_operator.api import names
 from orderbook_operator.api.resource import OrderBookGroup

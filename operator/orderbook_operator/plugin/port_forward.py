@@ -15,7 +15,7 @@ from contextlib import suppress
 from random import Random
 from time import monotonic
 
-from orderbook.cli.connection import EXIT_UNAVAILABLE
+from orderbook.cli.framework.connection import EXIT_UNAVAILABLE
 from orderbook_operator.plugin.kubernetes import CommandError, Kubernetes
 from raftgroup.backoff import Backoff
 

@@ -16,10 +16,10 @@ from typing import Annotated
 
 import typer
 
-from orderbook.cli.connection import EXIT_UNAVAILABLE, Patience, run, use_credentials
-from orderbook.cli.output import make_output_optional
-from orderbook.cli.program import check_pattern
-from orderbook.cli.tables import printable
+from orderbook.cli.framework.connection import EXIT_UNAVAILABLE, Patience, run, use_credentials
+from orderbook.cli.framework.output import make_output_optional
+from orderbook.cli.framework.program import check_pattern
+from orderbook.cli.framework.tables import printable
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.pair_settings import written_settings
 from orderbook.client.pairs import Pair

@@ -14,10 +14,10 @@ from typing import Annotated, Any
 import typer
 
 from orderbook.book import Fill, Side
-from orderbook.cli.connection import EXIT_UNAVAILABLE, EXIT_USAGE
-from orderbook.cli.options import new_key
-from orderbook.cli.output import make_output_optional
-from orderbook.cli.tokens import parse_duration
+from orderbook.cli.framework.connection import EXIT_UNAVAILABLE, EXIT_USAGE
+from orderbook.cli.framework.options import new_key
+from orderbook.cli.framework.output import make_output_optional
+from orderbook.cli.venue.tokens import parse_duration
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.credentials import ClientCredentials
 from orderbook.protocol.market_data import SubscriptionRejected

@@ -12,9 +12,9 @@ from typing import Any, NamedTuple
 import typer
 from rich.text import Text
 
-from orderbook.cli.output import make_output_optional
-from orderbook.cli.status import engine_problem, log_time_problem, version_problem
-from orderbook.cli.tables import PlainTable, printable, show
+from orderbook.cli.framework.output import make_output_optional
+from orderbook.cli.framework.tables import PlainTable, printable, show
+from orderbook.cli.group.status import engine_problem, log_time_problem, version_problem
 from orderbook.client.async_client import AsyncClient
 from orderbook_operator.api.resource import Condition, OrderBookGroup
 from orderbook_operator.controller.archive_status import log_time

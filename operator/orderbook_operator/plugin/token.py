@@ -9,8 +9,8 @@ from typing import Annotated
 
 import typer
 
-from orderbook.cli.connection import EXIT_USAGE
-from orderbook.cli.tokens import RoleName, parse_duration
+from orderbook.cli.framework.connection import EXIT_USAGE
+from orderbook.cli.venue.tokens import RoleName, parse_duration
 from orderbook_operator.api import names
 from orderbook_operator.plugin.endpoints import read_secret, token_factory
 from orderbook_operator.plugin.kubernetes import CommandError, open_kubernetes, reports_errors

@@ -14,8 +14,8 @@ import typer
 from rich.console import Console, Group
 from rich.text import Text
 
-from orderbook.cli.connection import EXIT_UNAVAILABLE
-from orderbook.cli.tables import PlainTable, printable, show
+from orderbook.cli.framework.connection import EXIT_UNAVAILABLE
+from orderbook.cli.framework.tables import PlainTable, printable, show
 from orderbook.cli.watch.group_view import LeaderChanges
 from orderbook.cli.watch.screen import MAX_CHANGES, can_draw, clock, keep_drawn, leadership_line
 from orderbook_operator.plugin.endpoints import GroupAccess, Trust, list_pods, open_endpoints

@@ -6,7 +6,7 @@ from raftgroup.archive.bucket import ArchiveError
 from raftgroup.archive.catalog import DAY_MS, Catalog, Retention, lineage
 from raftgroup.archive.objects import LogName, SnapshotName
 from raftgroup.archive.writer import turn_of
-from raftgroup.groups.archive_state import MAX_CUTS, ArchiveState, Branch, Cut, Position
+from raftgroup.groups.state.archive_state import MAX_CUTS, ArchiveState, Branch, Cut, Position
 
 
 def catalog_of(snapshots, *logs):

@@ -8,7 +8,7 @@ from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.ownership import abandon
 from raftgroup.archive.target import Target
 from raftgroup.groups.administration import PromotionRefused
-from raftgroup.groups.recovery import RecoveryRefused
+from raftgroup.groups.lifecycle.recovery import RecoveryRefused
 from raftgroup.sessions.errors import RequestRejected
 from support.groups.sites import OTHER_KEY, eventually, on_sites
 

@@ -3,7 +3,7 @@
 import json
 
 from orderbook.bench.order_flow import OrderFlow
-from orderbook.book.constants import CANCEL, IOC, PLACE
+from orderbook.book.messages.constants import CANCEL, IOC, PLACE
 from support.cli.run import run
 
 

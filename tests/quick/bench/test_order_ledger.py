@@ -7,7 +7,7 @@ import pytest
 from orderbook.bench.engine import EntryContext
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.book import DefinePair, Order, OrderBook, PairSpec, PlaceOrder, Side, TopOfBook
-from orderbook.book.codec import encode_commands
+from orderbook.book.messages.codec import encode_commands
 
 
 def entries() -> tuple[OrderBook, dict[int, list[Any]]]:

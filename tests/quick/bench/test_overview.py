@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from orderbook.cli.bench import Workload
+from orderbook.cli.measure.bench import Workload
 from support.cli.run import run
 
 ORDERS = {"orders_per_second": 4000, "latency_ms": {"p50": 1.0, "p99": 2.0}, "state_hash_equal": True}

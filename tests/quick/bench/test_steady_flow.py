@@ -5,7 +5,7 @@ from __future__ import annotations
 from orderbook.bench.engine import EntryContext, open_book
 from orderbook.bench.order_flow import SteadyFlow
 from orderbook.book import EventKind
-from orderbook.book.codec import pack
+from orderbook.book.messages.codec import pack
 
 RESTING = 500
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from orderbook.bench.venue import Period, highest_rate, search, sustainable_rate
 from orderbook.bench.venue_traders import StreamTrader, Tally
-from orderbook.cli.bench_venue import plot
+from orderbook.cli.measure.bench_venue import plot
 from support.cli.run import run
 
 

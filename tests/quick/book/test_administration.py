@@ -13,7 +13,7 @@ from orderbook.book import (
     Resume,
     ResumePair,
 )
-from orderbook.book.constants import MAX_INTEGER, MAX_PAIRS
+from orderbook.book.messages.constants import MAX_INTEGER, MAX_PAIRS
 from support.book.market import PAIR, Market
 
 ONCE = f"pair_defined BTC/USD 0.01 1 1000 {MAX_INTEGER} 1 {MAX_INTEGER}"

@@ -19,7 +19,7 @@ from orderbook.book import (
     Side,
     encode_commands,
 )
-from orderbook.book.constants import MAX_COMMAND_BYTES, MAX_INTEGER, MAX_TRADER
+from orderbook.book.messages.constants import MAX_COMMAND_BYTES, MAX_INTEGER, MAX_TRADER
 from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 
 LONGEST = "\U0001f4b9" * MAX_TRADER

@@ -2,10 +2,10 @@
 
 import pytest
 
-from orderbook.book import constants as c
-from orderbook.book.enums import CancelReason
-from orderbook.book.levels import level_changes
-from orderbook.book.raw_events import public
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.enums import CancelReason
+from orderbook.book.messages.levels import level_changes
+from orderbook.book.messages.raw_events import public
 
 SHOWN = {"requested", "trading_halted"}
 DISGUISED = {"self_trade", "session_closed", "linked_order", "timer", "suspension"}

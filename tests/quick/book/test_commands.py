@@ -23,7 +23,7 @@ from orderbook.book import (
     TimeInForce,
     encode_commands,
 )
-from orderbook.book.codec import decode_commands
+from orderbook.book.messages.codec import decode_commands
 from support.book.market import PAIR, Market
 
 

@@ -11,7 +11,7 @@ import pytest
 from orderbook.book import _compiled
 
 BOOK = Path(_compiled.__file__).parent
-ASK = "import orderbook.book as book, orderbook.book.trading as e; print(book.FORM, e.__file__.endswith('.py'))"
+ASK = "import orderbook.book as book, orderbook.book.rules.trading as e; print(book.FORM, e.__file__.endswith('.py'))"
 # The first function in the table of a librt module returns its ABI version.
 WITH_ANOTHER_ABI = """
 import ctypes as c, librt.{module}
@@ -35,7 +35,7 @@ def copy(tmp_path: Path) -> Path:
 def build(directory: Path, library: str) -> None:
     (directory / library).touch()
     for name in _compiled.COMPILED:
-        (directory / f"{name}{EXTENSION_SUFFIXES[0]}").touch()
+        (directory / _compiled.file_of(name, EXTENSION_SUFFIXES[0])).touch()
 
 
 def ask(directory: Path, *options: str) -> subprocess.CompletedProcess[str]:
@@ -50,7 +50,7 @@ def test_without_compiled_modules_the_sources_run(copy: Path) -> None:
 
 def test_modules_compiled_from_other_sources_are_ignored_with_a_warning(copy: Path) -> None:
     build(copy, _compiled.library_name(copy))
-    (copy / "matching.py").write_text((copy / "matching.py").read_text() + "\n")
+    (copy / "rules/matching.py").write_text((copy / "rules/matching.py").read_text() + "\n")
     done = ask(copy)
     assert done.stdout.split() == ["interpreted", "True"]
     assert "compiled from other sources" in done.stderr
@@ -86,5 +86,5 @@ def test_an_option_selects_the_interpreted_form(copy: Path) -> None:
 def test_every_module_that_is_compiled_is_in_the_digest(copy: Path) -> None:
     for name in _compiled.COMPILED:
         before = _compiled.digest(copy)
-        (copy / f"{name}.py").write_text((copy / f"{name}.py").read_text() + "# changed\n")
+        (copy / _compiled.file_of(name)).write_text((copy / _compiled.file_of(name)).read_text() + "# changed\n")
         assert _compiled.digest(copy) != before

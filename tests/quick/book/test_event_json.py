@@ -8,8 +8,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from orderbook.book import EventKind, to_json
-from orderbook.book.event_json import event_json, results_json
-from orderbook.book.raw_events import LAYOUTS, enum_in
+from orderbook.book.messages.raw_events import LAYOUTS, enum_in
+from orderbook.book.reads.event_json import event_json, results_json
 from raftgroup.state_machine import RawEvent
 
 NUMBERS = st.integers(0, 2**63 - 1) | st.sampled_from([0, 9, 10, 127, 128, 255, 256, 65_536, 2**32])

@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.book import PlaceOrder, Role, Side
-from orderbook.book.event_writer import EventWriter
+from orderbook.book.state.event_writer import EventWriter
 from raftgroup.packing import PackedEvents
 from support.book.market import Market, order
 

@@ -18,7 +18,7 @@ from orderbook.book import (
     Side,
     from_json,
 )
-from orderbook.book.raw_events import LAYOUTS, public, to_json, traders_of, typed
+from orderbook.book.messages.raw_events import LAYOUTS, public, to_json, traders_of, typed
 from raftgroup.state_machine import RawEvent
 from support.book.market import PAIR, Market, order
 

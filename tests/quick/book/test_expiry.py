@@ -1,7 +1,7 @@
 """GTD orders expire by log time: at the start of an entry, or when a command reaches them."""
 
 from orderbook.book import PlaceOrder, SelfTrade, Side, to_json
-from orderbook.book.constants import EXPIRIES_PER_BATCH
+from orderbook.book.messages.constants import EXPIRIES_PER_BATCH
 from support.book.market import Market, order
 
 

@@ -17,7 +17,7 @@ from orderbook.book import (
     SelfTrade,
     Side,
 )
-from orderbook.book import constants as c
+from orderbook.book.messages import constants as c
 from support.book.market import PAIR, Market, RestartingMarket, order
 
 

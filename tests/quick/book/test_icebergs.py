@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.book import SelfTrade
-from orderbook.book.raw_events import public
+from orderbook.book.messages.raw_events import public
 from support.book.market import RestartingMarket, fills
 
 

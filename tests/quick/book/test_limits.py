@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.book import CancelAll, CancelAllAfter, CancelOrder, Command, Configure, Limits, PlaceOrder, Side
-from orderbook.book.constants import BUSY_MATCHES_PER_SECOND, EXPIRIES_PER_BATCH
+from orderbook.book.messages.constants import BUSY_MATCHES_PER_SECOND, EXPIRIES_PER_BATCH
 from support.book.market import Market, RestartingMarket, order, restored
 
 

@@ -16,8 +16,8 @@ from orderbook.book import (
     Reinstate,
     Suspend,
     Traders,
-    lists,
 )
+from orderbook.book.reads import lists
 from support.book.market import PAIR, Market, all_rows, restored
 
 

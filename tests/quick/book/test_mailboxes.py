@@ -29,8 +29,8 @@ from orderbook.book import (
     Traders,
     encode_commands,
 )
-from orderbook.book.constants import MAX_MAILBOX_NUMBER, MAX_MAILBOXES
-from orderbook.book.raw_events import public
+from orderbook.book.messages.constants import MAX_MAILBOX_NUMBER, MAX_MAILBOXES
+from orderbook.book.messages.raw_events import public
 from support.book.market import PAIR, Market, RestartingMarket, order
 
 

@@ -3,7 +3,7 @@
 import msgpack
 import pytest
 
-from orderbook.book.constants import MAX_INTEGER
+from orderbook.book.messages.constants import MAX_INTEGER
 from support.book.market import PAIR, Market
 
 WRONG_INTEGERS = [0, -1, True, False, 1.0, "1", b"1", [], {}, 2**53, 2**63, 2**64 - 1, -(2**63)]

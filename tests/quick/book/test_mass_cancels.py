@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.book import CancelAll, CancelOrder, Halt, HaltPair, OrderCount, PlaceOrder, Resume, ResumePair, Side
-from orderbook.book.constants import CANCELS_PER_BATCH, ORDERS_PER_TICK
+from orderbook.book.messages.constants import CANCELS_PER_BATCH, ORDERS_PER_TICK
 from support.book.market import PAIR, Market, order, restored
 
 OTHER = "BTC/USDC"

@@ -1,7 +1,7 @@
 """Orders match by price, then by time, and trade at the price of the resting order."""
 
 from orderbook.book import Fill, Fills, PairSpec, PlaceOrder, Side
-from orderbook.book.constants import MAX_INTEGER
+from orderbook.book.messages.constants import MAX_INTEGER
 from support.book.market import PAIR, Market, fills, order
 
 

@@ -1,7 +1,7 @@
 """The table of names is a cache. Its contents differ between members, and must not affect the results."""
 
 from orderbook.book import Configure, DefinePair, PairSpec
-from orderbook.book.constants import CANCEL, PLACE
+from orderbook.book.messages.constants import CANCEL, PLACE
 from support.book.market import Market, restored
 
 

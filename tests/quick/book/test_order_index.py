@@ -6,10 +6,10 @@ import pytest
 from librt.vecs import vec
 from mypy_extensions import i64
 
-from orderbook.book.constants import MAX_INTEGER
-from orderbook.book.order_index import OrderIndex
-from orderbook.book.orders import LiveOrder, Trader
-from orderbook.book.pairs import Pair
+from orderbook.book.messages.constants import MAX_INTEGER
+from orderbook.book.state.order_index import OrderIndex
+from orderbook.book.state.orders import LiveOrder, Trader
+from orderbook.book.state.pairs import Pair
 
 SIDE = Pair("A/B", 0, "1", "1", 0).bids
 STEPS = [1, 3, 2**8, 2**20, 2**31 - 1, 2**32, 2**40]

@@ -2,17 +2,8 @@
 
 import pytest
 
-from orderbook.book import (
-    AmendOrder,
-    CancelAll,
-    CancelOrder,
-    Command,
-    Order,
-    PlaceOrder,
-    Role,
-    Side,
-    constants,
-)
+from orderbook.book import AmendOrder, CancelAll, CancelOrder, Command, Order, PlaceOrder, Role, Side
+from orderbook.book.messages import constants
 from support.book.market import PAIR, Market
 
 TRADING: list[Command] = [

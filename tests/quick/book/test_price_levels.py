@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from orderbook.book.pairs import PriceLevels
+from orderbook.book.state.pairs import PriceLevels
 
 
 def prices(levels: PriceLevels) -> list[int]:

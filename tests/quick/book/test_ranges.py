@@ -6,8 +6,8 @@ The limits are literals here, because members with different limits would diverg
 import pytest
 
 from orderbook.book import Configure
-from orderbook.book import constants as c
-from orderbook.book.codec import holds_commands, pack
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.codec import holds_commands, pack
 from support.book.market import PAIR, Market
 
 X = object()  # the place of the value

@@ -7,7 +7,7 @@ import pytest
 
 from support.paths import ROOT
 
-SOURCES = sorted((ROOT / "node/orderbook/book").glob("*.py"))
+SOURCES = sorted((ROOT / "node/orderbook/book").rglob("*.py"))
 BARE_NUMBER = re.compile(
     r"command\.(field|field_or|amount_or|name|text|ends_at|ends_between)\((\w+ \+ )?\d"
     r"|command\.length [<>=!]+ \d|\d <=? command\.length"

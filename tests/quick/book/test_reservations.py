@@ -2,10 +2,10 @@
 
 import tracemalloc
 
-from orderbook.book import constants as c
-from orderbook.book.orders import Trader
-from orderbook.book.reservations import Reservations
-from orderbook.book.state_hash import HASH_MASK
+from orderbook.book.messages import constants as c
+from orderbook.book.state.orders import Trader
+from orderbook.book.state.reservations import Reservations
+from orderbook.book.state.state_hash import HASH_MASK
 from support.book.market import restored
 from support.book.named_orders import ROOM_WITH_1_GIB, NamedOrders
 

@@ -1,7 +1,7 @@
 """Frozen withdrawals and revoked tokens. The driver continues from a snapshot after every entry."""
 
 from orderbook import book
-from orderbook.book import constants as c
+from orderbook.book.messages import constants as c
 from orderbook.protocol.payable import is_payable
 from orderbook.protocol.tokens import LEEWAY_SECONDS
 from raftgroup.roles import Role

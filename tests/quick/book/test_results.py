@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from orderbook.book import AmendOrder, CancelAll, CancelOrder, Halt, HaltPair, OrderState, PlaceOco, PlaceOrder
-from orderbook.server.api.calls import document_of
+from orderbook.server.api.http.calls import document_of
 from support.book.market import PAIR, Market, order
 
 

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from orderbook.book import AmendOrder, Configure, MemoryUsed, Order, PlaceOrder, Side
-from orderbook.book.constants import FIRST_ASSIGNED_ID, LEVEL_BYTES, ORDER_BYTES, ROOM_PER_FINISHED, TRADER_BYTES
+from orderbook.book.messages.constants import (
+    FIRST_ASSIGNED_ID,
+    LEVEL_BYTES,
+    ORDER_BYTES,
+    ROOM_PER_FINISHED,
+    TRADER_BYTES,
+)
 from support.book.market import PAIR, Market, order, restored
 
 TRADERS = ("alice", "bob", "carol", "dave", "erin")

@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from orderbook.book import ChangePair, PlaceOrder, Side
-from orderbook.book.constants import (
+from orderbook.book.messages.constants import (
     EXPIRIES_PER_BATCH,
     MATCHES_PER_BATCH,
     SEARCH_STEPS_PER_BATCH,

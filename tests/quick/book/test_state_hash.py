@@ -5,7 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from orderbook.book import ChangePair, Configure, DefinePair, Halt, HaltPair, PairSpec, SelfTrade
-from orderbook.book.state_hash import HASH_MASK, mix_chain, mix_integers, mix_text
+from orderbook.book.state.state_hash import HASH_MASK, mix_chain, mix_integers, mix_text
 from support.book.market import PAIR, Market
 
 Change = Callable[[Market], object]

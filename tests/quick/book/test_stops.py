@@ -18,7 +18,7 @@ from orderbook.book import (
     ResumePair,
     Side,
 )
-from orderbook.book.raw_events import public
+from orderbook.book.messages.raw_events import public
 from support.book.market import PAIR, Market, RestartingMarket, fills, order
 
 

@@ -1,7 +1,7 @@
 """The book in a new incarnation. The driver continues from a snapshot after every entry."""
 
 from orderbook.book import DefinePair, HaltPair, PairSpec, Resume, ResumeAfterTakeover, ResumePair
-from orderbook.book.constants import FIRST_ASSIGNED_ID, IDS_PER_INCARNATION
+from orderbook.book.messages.constants import FIRST_ASSIGNED_ID, IDS_PER_INCARNATION
 from support.book.market import PAIR, RestartingMarket
 
 

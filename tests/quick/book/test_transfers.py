@@ -18,8 +18,8 @@ from orderbook.book import (
     VoidWithdrawal,
     Withdrawals,
 )
-from orderbook.book import constants as c
-from orderbook.book.raw_events import public
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.raw_events import public
 from support.book.market import Market, RestartingMarket, restored
 
 NOW = 100 * c.DAY_MS

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orderbook.book import CancelAll, FindOrder, HaltPair, Order, PlaceOrder, ResumePair, Side
-from orderbook.book.constants import MATCHES_PER_BATCH, ORDERS_PER_TICK
+from orderbook.book.messages.constants import MATCHES_PER_BATCH, ORDERS_PER_TICK
 from support.book.market import PAIR, Market, order, restored
 
 OTHER = "BTC/USDC"

@@ -18,8 +18,8 @@ from orderbook.book import (
     Suspend,
     VoidWithdrawal,
 )
-from orderbook.book import constants as c
-from orderbook.book.raw_events import public
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.raw_events import public
 from support.book.market import PAIR, Market, RestartingMarket
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from orderbook.addons.gateway.keys import Keys, key_id
-from orderbook.cli.api_keys import new_key, store_key
-from orderbook.cli.key_file import KeyFile
+from orderbook.cli.venue.api_keys import new_key, store_key
+from orderbook.cli.venue.key_file import KeyFile
 from support.cli.run import run
 from support.gateway.spot_client import key_entry, key_of
 

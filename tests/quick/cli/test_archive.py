@@ -20,9 +20,9 @@ from orderbook.server.configuration import ArchiveSection, ConfigurationError, l
 from orderbook.server.credentials import CredentialError
 from raftgroup.archive.objects import Log, LogName, Snapshot, SnapshotName, branch_name, encode, public_key_of
 from raftgroup.archive.target import time_text
-from raftgroup.groups.archive_state import Branch, Claimed, Left, encode_record
-from raftgroup.groups.settings import encode_changes
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.archive_state import Branch, Claimed, Left, encode_record
+from raftgroup.groups.state.replicated import ReplicatedState
+from raftgroup.groups.state.settings import encode_changes
 from raftgroup.raft import Entry, EntryKind
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Proposal, Request

@@ -7,7 +7,7 @@ import typer
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from orderbook.cli.connection import connect, exit_code_of, parse_nodes
+from orderbook.cli.framework.connection import connect, exit_code_of, parse_nodes
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import ApiRejected, Unreachable
 from raftgroup.sessions.client import SessionLost

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orderbook.book import Fill, Side
-from orderbook.book.levels import LevelChange
+from orderbook.book.messages.levels import LevelChange
 from orderbook.cli.watch.market_view import CHANGE_SHOWN_MS, NOTE_SHOWN_MS, Level, MarketView, Trade
 from orderbook.client.pairs import steps_of
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Gap

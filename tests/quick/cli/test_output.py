@@ -18,7 +18,7 @@ STREAMS = "[print(number, flush=True) for number in range(1_000_000)]"
 
 def outcome(program: str, shell: str, **options: Any) -> subprocess.CompletedProcess[str]:
     """Run ``program`` through ``run_program``; ``shell`` redirects its output."""
-    code = f"import sys\nfrom orderbook.cli.output import *\ndef program(): {program}\nrun_program(program)"
+    code = f"import sys\nfrom orderbook.cli.framework.output import *\ndef program(): {program}\nrun_program(program)"
     command = ["bash", "-c", f'"$0" -c "$1" {shell}', sys.executable, code]
     return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, **options)
 

@@ -7,7 +7,7 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from orderbook.cli.program import with_strict_values
+from orderbook.cli.framework.program import with_strict_values
 
 
 def command(

@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orderbook.book import DefinePair, PairSpec
-from orderbook.book import constants as c
-from orderbook.book.codec import decode_commands, holds_commands
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.codec import decode_commands, holds_commands
 from orderbook.cli.match.matcher import InvalidLine, Line
 from orderbook.cli.replay.batches import NO_LINE, Batch, BatchLimits, divide
 from raftgroup.sessions.envelope import MAX_BODY_BYTES

@@ -6,7 +6,13 @@ import re
 
 import pytest
 
-from orderbook.cli.status import _print_status, full_book_problem, log_time_problem, takeover_problem, version_problem
+from orderbook.cli.group.status import (
+    _print_status,
+    full_book_problem,
+    log_time_problem,
+    takeover_problem,
+    version_problem,
+)
 
 DAY_MS = 86_400_000
 NODE = {

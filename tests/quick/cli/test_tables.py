@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from rich.text import Text
 
-from orderbook.cli.tables import PlainTable, printable, show, show_values
+from orderbook.cli.framework.tables import PlainTable, printable, show, show_values
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ import pytest
 
 from orderbook import ApiRejected, AsyncClient, Client, OutcomeUnknown, Unavailable
 from orderbook.book import Accepted, Cancelled, Fill, Order, OrderCount, PlaceOrder
-from orderbook.book.codec import encode_commands
+from orderbook.book.messages.codec import encode_commands
 from orderbook.client import routes
 from support.client.nodes import NAMES, PAIR, SECONDS, Nodes, take
 

@@ -10,7 +10,7 @@ import msgpack
 import pytest
 
 from orderbook.book import CancelOrder, Order, PlaceOrder, RejectReason, Side, encode_commands
-from orderbook.client.batches import BATCH_COMMANDS, Batches
+from orderbook.client.transport.batches import BATCH_COMMANDS, Batches
 from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable

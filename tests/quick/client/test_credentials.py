@@ -18,7 +18,7 @@ from orderbook.client.credentials import ClientCredentials
 from orderbook.protocol.market_data import SubscriptionRejected
 from orderbook.protocol.tokens import TokenKeys
 from orderbook.server.api.application import client_application
-from orderbook.server.api.websockets import ClientSockets
+from orderbook.server.api.streams.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.network.certificates import new_authority
 from support.groups.members import PAIR, SECONDS, Members

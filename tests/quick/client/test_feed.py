@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from orderbook.book import Fill, Side
-from orderbook.client.feed import Feed
+from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import (
     BookDelta,

@@ -16,7 +16,7 @@ from aiohttp.test_utils import TestServer, unused_port
 from orderbook import AsyncClient
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import ApiRejected, Unreachable
-from orderbook.client.http import KEY_HEADER, HttpConnection
+from orderbook.client.transport.http import KEY_HEADER, HttpConnection
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 
@@ -136,7 +136,7 @@ async def test_after_status_429_the_client_waits_and_uses_no_other_node(nodes, m
     over = (429, error("too_many_requests", reason="over_budget"), {"Retry-After": "3"})
     first, second = FakeNode("a", over, (429, "<html>a proxy</html>"), OK), FakeNode("b", OK)
     client = await nodes(first, second)
-    monkeypatch.setattr("orderbook.client.http.asyncio.sleep", note)
+    monkeypatch.setattr("orderbook.client.transport.http.asyncio.sleep", note)
     assert await client.call("POST", "/v1/log_time") == {"index": 7}
     assert (len(first.got), second.got) == (3, [])
     assert 3.0 <= pauses[0] <= 3.75

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.client.http import AnswerTooLarge, ApiRejected, _document_of, _MaybeExecuted, read_text
+from orderbook.client.transport.http import AnswerTooLarge, ApiRejected, _document_of, _MaybeExecuted, read_text
 
 
 async def test_an_answer_is_read_up_to_its_limit():

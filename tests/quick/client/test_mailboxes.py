@@ -9,10 +9,10 @@ import pytest
 
 from orderbook import CommandRejected, Unavailable
 from orderbook.book import Append, Attach, CancelOrder, Deliver, MailboxItems, Order, PlaceOrder
-from orderbook.client import batches, mailboxes
 from orderbook.client.errors import MailboxLost
+from orderbook.client.transport import batches, mailboxes
 from orderbook.protocol.order_frames import ItemsReply, Read, UnavailableReply
-from orderbook.server.api.websockets import WebSocketConnection
+from orderbook.server.api.streams.websockets import WebSocketConnection
 from orderbook.server.orders.mailbox_readers import MailboxReaders
 from support.cli.run import run
 from support.client.nodes import NAMES, PAIR, SECONDS, Nodes

@@ -6,8 +6,8 @@ from unittest.mock import Mock
 import aiohttp
 import pytest
 
-from orderbook.client import order_stream as client
-from orderbook.client.order_stream import OrderStream
+from orderbook.client.transport import order_stream as client
+from orderbook.client.transport.order_stream import OrderStream
 from orderbook.protocol.order_frames import ReplyKind, join_replies, pack
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orderbook.book import Event, OrderState
-from orderbook.book.constants import MAX_INTEGER
+from orderbook.book.messages.constants import MAX_INTEGER
 from orderbook.client.pairs import Step, _units_of
 
 TICK = Step(Decimal("0.05"), "the tick")

@@ -6,8 +6,8 @@ import socket
 import aiohttp
 import pytest
 
-from orderbook.client.order_stream import OrderStream
-from orderbook.client.websockets import WebSocketConnector
+from orderbook.client.transport.order_stream import OrderStream
+from orderbook.client.transport.websockets import WebSocketConnector
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.streams.scripted_node import Node, answers
 

@@ -11,16 +11,16 @@ import pytest
 from aiohttp import web
 
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.feed import Feed
-from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.client.transport.feed import Feed
+from orderbook.client.transport.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedKind, unpack_feed_frame
 from orderbook.protocol.market_data import ResumeToken, SubscriptionRejected
-from orderbook.server.api.access import Grant, OpenAccess
-from orderbook.server.api.feeds import add_stream_routes
-from orderbook.server.api.websockets import ClientSockets
+from orderbook.server.api.http.access import Grant, OpenAccess
+from orderbook.server.api.streams.feeds import add_stream_routes
+from orderbook.server.api.streams.websockets import ClientSockets
 from orderbook.server.feeds.publisher import FeedOptions
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.roles import Role
 from support.streams.log_node import INCARNATION, OTHER, PAIR, LogNode, ask, bid
 from support.streams.waiting import take, until

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from orderbook_dashboards.generate import documents, main
-from orderbook_dashboards.layout import TITLES
 from support.dashboards.committed import BY_NAME, NAMES, panels
 from support.paths import ROOT
+from tools.dashboards.generate import documents, main
+from tools.dashboards.layout import TITLES
 
 DATASOURCE = {"type": "prometheus", "uid": "${datasource}"}
 LINK = re.compile(r"/d/([a-z-]+)")

@@ -11,13 +11,13 @@ import pytest
 import yaml
 
 from orderbook.server.metrics.exposition import FAMILIES
-from orderbook_dashboards import replication
 from orderbook_operator.controller.metrics import Metrics
 from raftgroup.groups.administration import UNASSIGNED
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.raft import RaftRole
 from support.dashboards.committed import BY_NAME, NAMES, Query, queries
 from support.observability.fix_metrics import fix_families
+from tools.dashboards import replication
 
 METRIC = re.compile(r"\b(?:orderbook|process)_[a-z_]+\b|\bup\b|\bALERTS\b")
 VARIABLE = re.compile(r"\$\{?([a-z_]+)\b")

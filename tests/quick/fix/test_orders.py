@@ -28,7 +28,7 @@ from orderbook.book import (
     SelfTrade,
     Suspend,
 )
-from orderbook.book.constants import MAX_ITEM_TEXT
+from orderbook.book.messages.constants import MAX_ITEM_TEXT
 from orderbook.client.pairs import Listing
 from support.book.market import Market
 from support.fix.client import body_of, check, parsed

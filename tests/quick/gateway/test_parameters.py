@@ -23,7 +23,7 @@ from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.addons.gateway.access import PATIENCE_SECONDS
 from orderbook.addons.gateway.keys import Keys
 from orderbook.book import Command, CommandResult, FindOrder
-from orderbook.book.constants import RESERVED_MS
+from orderbook.book.messages.constants import RESERVED_MS
 from orderbook.protocol.candles import DAY, HOUR
 from raftgroup.sessions.errors import Unavailable
 from support.book.market import Market

@@ -25,7 +25,7 @@ from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.venue import Reader, Venue
 from orderbook.addons.gateway.keys import Keys
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.fair_queue import Budgets
+from raftgroup.groups.admission.fair_queue import Budgets
 from raftgroup.network.connection_slots import ConnectionSlots
 from raftgroup.network.http_server import HttpServer
 from raftgroup.sessions.errors import Unavailable

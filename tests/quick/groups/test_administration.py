@@ -16,7 +16,7 @@ from raftgroup.groups.administration import (
     status,
     transfer_leadership,
 )
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.raft import RawNode
 from raftgroup.raft.types import Member
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable

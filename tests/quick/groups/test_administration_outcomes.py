@@ -3,7 +3,7 @@
 from unittest.mock import Mock
 
 from raftgroup.groups.administration import change_members, status
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.storage import Identity
 from support.raft import alone
 

@@ -12,8 +12,8 @@ import pytest
 
 from orderbook.book import Order, PlaceOrder, Side
 from raftgroup.groups.administration import NotTransferred, transfer_leadership
-from raftgroup.groups.apply_lag import ApplyLag
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
+from raftgroup.groups.state.apply_lag import ApplyLag
 from raftgroup.raft import RawNode
 from raftgroup.storage.disk import Disk, DiskFile
 from raftgroup.storage.filesystem import File
@@ -145,8 +145,8 @@ async def test_a_restarted_member_is_online_when_it_has_caught_up(
     name = members.a_follower().identity.name
     await members.stop(name)
     leader = members.the_leader()
-    monkeypatch.setattr("raftgroup.groups.log_queue.JOINED_BYTES", 0)  # an entry for each order
-    monkeypatch.setattr("raftgroup.groups.proposals.JOINED_BYTES", 0)
+    monkeypatch.setattr("raftgroup.groups.admission.log_queue.JOINED_BYTES", 0)  # an entry for each order
+    monkeypatch.setattr("raftgroup.groups.admission.proposals.JOINED_BYTES", 0)
     await asyncio.gather(*(leader.execute(order(id)) for id in range(1, 1001)))
     committed = leader.replica.state.index  # type: ignore[union-attr]
     again = await members.open(name)

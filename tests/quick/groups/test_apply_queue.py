@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from raftgroup.groups.apply_queue import ApplyQueue
+from raftgroup.groups.state.apply_queue import ApplyQueue
 from raftgroup.raft import Entry, EntryKind
 from support.groups.virtual_runtime import VirtualRuntime
 

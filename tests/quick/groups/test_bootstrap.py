@@ -4,10 +4,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftgroup.groups.archive_state import Origin, Promotion
-from raftgroup.groups.bootstrap import Begin, Join, View, Wait, decide, view_from_wire
 from raftgroup.groups.identity import first_incarnation, group_id, recovered_incarnation
-from raftgroup.groups.log_verification import KnownLog
+from raftgroup.groups.lifecycle.bootstrap import Begin, Join, View, Wait, decide, view_from_wire
+from raftgroup.groups.replica.log_verification import KnownLog
+from raftgroup.groups.state.archive_state import Origin, Promotion
 from raftgroup.raft.types import Member
 
 GROUP = b"g" * 16

@@ -2,9 +2,9 @@
 
 import pytest
 
-from raftgroup.groups.bootstrap import BootstrapProtocol, View, pack_announcement
 from raftgroup.groups.frames import Announce, FrameKind, pack_frame, unpack_frame
 from raftgroup.groups.identity import first_incarnation
+from raftgroup.groups.lifecycle.bootstrap import BootstrapProtocol, View, pack_announcement
 from raftgroup.raft.types import Member
 from support.groups.bootstrap_world import GROUP, World
 from support.groups.virtual_runtime import VirtualRuntime

@@ -6,7 +6,7 @@ from itertools import count
 
 import pytest
 
-from raftgroup.groups.fair_queue import Budgets
+from raftgroup.groups.admission.fair_queue import Budgets
 
 
 def held(budgets: Budgets, principal: str) -> int:

@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import pytest
 
-from raftgroup.groups.commit_notifier import CommitNotifier
+from raftgroup.groups.leader.commit_notifier import CommitNotifier
 from raftgroup.raft import RawNode
 from raftgroup.runtime import Runtime
 from support.groups.virtual_runtime import VirtualRuntime

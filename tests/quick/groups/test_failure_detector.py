@@ -6,7 +6,7 @@ from typing import cast
 
 import pytest
 
-from raftgroup.groups.failure_detector import GRACE_TICKS, FailureDetector
+from raftgroup.groups.replica.failure_detector import GRACE_TICKS, FailureDetector
 from raftgroup.network.channel import Channel
 from raftgroup.raft import RawNode
 

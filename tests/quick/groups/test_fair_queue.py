@@ -6,8 +6,8 @@ from collections import Counter
 
 import pytest
 
-from raftgroup.groups import fair_queue
-from raftgroup.groups.fair_queue import FairQueue
+from raftgroup.groups.admission import fair_queue
+from raftgroup.groups.admission.fair_queue import FairQueue
 
 Work = tuple[str, float]  # principal, and seconds that the work takes
 

@@ -3,8 +3,8 @@
 import msgpack
 import pytest
 
-from raftgroup.groups.housekeeping import Housekeeping
-from raftgroup.groups.state import CheckResult, ReplicatedState
+from raftgroup.groups.leader.housekeeping import Housekeeping
+from raftgroup.groups.state.replicated import CheckResult, ReplicatedState
 from raftgroup.sessions.envelope import (
     EntryType,
     Request,

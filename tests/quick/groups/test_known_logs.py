@@ -5,7 +5,7 @@ from unittest.mock import Mock, call
 
 import pytest
 
-from raftgroup.groups.log_verification import KnownLog, KnownLogs, LogVerification, known_logs_from_wire
+from raftgroup.groups.replica.log_verification import KnownLog, KnownLogs, LogVerification, known_logs_from_wire
 from raftgroup.raft import Configuration, Member
 from support.groups.virtual_runtime import VirtualRuntime
 from support.raft import alone

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftgroup.groups.leader_clocks import LeaderClocks
+from raftgroup.groups.leader.leader_clocks import LeaderClocks
 
 
 class Machine:

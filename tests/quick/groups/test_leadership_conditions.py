@@ -5,8 +5,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftgroup.groups.commit_notifier import CommitNotifier
-from raftgroup.groups.member_reports import MemberReports
+from raftgroup.groups.leader.commit_notifier import CommitNotifier
+from raftgroup.groups.leader.member_reports import MemberReports
 from raftgroup.raft import Entry, JointQuorum, Member
 from raftgroup.sessions.envelope import EntryType
 from raftgroup.sessions.errors import Unavailable

@@ -4,11 +4,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftgroup.groups import settings
-from raftgroup.groups.bootstrap import view_from_wire
 from raftgroup.groups.frames import FrameKind, MalformedFrame, pack_frame, unpack_frame
-from raftgroup.groups.reads import Reads
-from raftgroup.groups.recovery import longer_logs, recovered_entries
+from raftgroup.groups.lifecycle.bootstrap import view_from_wire
+from raftgroup.groups.lifecycle.recovery import longer_logs, recovered_entries
+from raftgroup.groups.replica.reads import Reads
+from raftgroup.groups.state import settings
 from raftgroup.raft import HardState, encode_configuration
 from raftgroup.storage import Identity, SnapshotInfo
 from support.raft.cluster import configuration

@@ -8,8 +8,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftgroup.groups.group_commit import ENOUGH, MANY, MAX_SECONDS, GroupCommit
-from raftgroup.groups.log_queue import FIRST_PACE, REQUEST_BYTES, LogQueue, Pending
+from raftgroup.groups.admission.group_commit import ENOUGH, MANY, MAX_SECONDS, GroupCommit
+from raftgroup.groups.admission.log_queue import FIRST_PACE, REQUEST_BYTES, LogQueue, Pending
 from raftgroup.groups.options import ReplicaOptions
 from support.groups.virtual_runtime import VirtualRuntime
 

@@ -9,9 +9,9 @@ import pytest
 
 from orderbook.book import Order, OrderCount, PlaceOrder, Side
 from raftgroup.groups.administration import status
-from raftgroup.groups.log_verification import KnownLog, KnownLogs, LogVerification, lacks_entries
 from raftgroup.groups.member import Consistency, GroupMember
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.log_verification import KnownLog, KnownLogs, LogVerification, lacks_entries
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.raft import Member
 from raftgroup.sessions.errors import Unavailable
 from support.groups.real_members import SECONDS, RealMembers, until

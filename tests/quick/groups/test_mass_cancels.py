@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.book import CancelAll, EventKind, Order, OrderCount, PlaceOrder, Side
-from orderbook.book.constants import CANCELS_PER_BATCH
+from orderbook.book.messages.constants import CANCELS_PER_BATCH
 from raftgroup.groups.member import Consistency
 from raftgroup.sessions.envelope import EntryType
 from support.groups.real_members import OPTIONS, RealMembers, until

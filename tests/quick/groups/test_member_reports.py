@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftgroup.groups.member_reports import MemberReports
-from raftgroup.groups.state import KEPT_CHECKS, CheckResult
+from raftgroup.groups.leader.member_reports import MemberReports
+from raftgroup.groups.state.replicated import KEPT_CHECKS, CheckResult
 from raftgroup.raft import JointQuorum
 
 VOTERS = JointQuorum((1, 2, 3))

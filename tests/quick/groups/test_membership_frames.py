@@ -6,14 +6,14 @@ from unittest.mock import Mock
 import pytest
 
 from orderbook.book import OrderBook
-from raftgroup.groups.bootstrap import View, pack_announcement, view_from_wire
 from raftgroup.groups.frames import FrameKind, pack_frame, unpack_frame
 from raftgroup.groups.identity import first_incarnation
-from raftgroup.groups.log_verification import KnownLog
-from raftgroup.groups.membership import GroupSetup, Membership
+from raftgroup.groups.lifecycle.bootstrap import View, pack_announcement, view_from_wire
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup, Membership
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.replica import Phase
-from raftgroup.groups.snapshots import ContradictoryData
+from raftgroup.groups.replica.log_verification import KnownLog
+from raftgroup.groups.replica.replica import Phase
+from raftgroup.groups.replica.snapshots import ContradictoryData
 from raftgroup.groups.statistics import Statistics
 from raftgroup.raft import Configuration, Member, RawNode, encode_configuration
 from raftgroup.storage import Disk, Identity
@@ -65,7 +65,7 @@ class Scene:
 @pytest.fixture
 async def scene(tmp_path, monkeypatch):
     scene = Scene(str(tmp_path))
-    monkeypatch.setattr("raftgroup.groups.membership.Replica", scene.create_replica)
+    monkeypatch.setattr("raftgroup.groups.lifecycle.lifecycle.Replica", scene.create_replica)
     yield scene
     if scene.membership is not None:
         await scene.membership.close()
@@ -184,12 +184,12 @@ async def test_a_log_with_a_later_term_than_its_hard_state_is_rejected(scene, mo
     store.take_recovered.return_value = Mock(
         identity=identity, snapshot=None, hard_state=(1, 0, 0), entries=[(1, 2, 0, b"")]
     )
-    monkeypatch.setattr("raftgroup.groups.membership.Store.open", Mock(return_value=store))
+    monkeypatch.setattr("raftgroup.groups.lifecycle.lifecycle.Store.open", Mock(return_value=store))
     with pytest.raises(ContradictoryData, match="the log has term 2"):
         await scene.enter()
 
 
 async def test_a_node_with_a_different_decoder_does_not_start(scene, monkeypatch):
-    monkeypatch.setattr("raftgroup.groups.membership.check_decoder", Mock(side_effect=RuntimeError("differs")))
+    monkeypatch.setattr("raftgroup.groups.lifecycle.lifecycle.check_decoder", Mock(side_effect=RuntimeError("differs")))
     with pytest.raises(RuntimeError, match="differs"):
         await scene.enter()

@@ -11,13 +11,13 @@ import pytest
 from orderbook.book import Fills, Order, OrderBook, OrderCount, Pairs, PlaceOrder, Side
 from raftgroup.groups.administration import change_members
 from raftgroup.groups.frames import FrameKind
+from raftgroup.groups.lifecycle.lifecycle import Membership
+from raftgroup.groups.lifecycle.recovery import RecoveryRefused
 from raftgroup.groups.local import LocalTransport
 from raftgroup.groups.member import Consistency
-from raftgroup.groups.membership import Membership
-from raftgroup.groups.recovery import RecoveryRefused
-from raftgroup.groups.replica import Phase
-from raftgroup.groups.snapshots import ContradictoryData, restored_state
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.replica.replica import Phase
+from raftgroup.groups.replica.snapshots import ContradictoryData, restored_state
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.raft import Member, MembershipRejected
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (

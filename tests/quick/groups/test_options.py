@@ -11,7 +11,7 @@ import pytest_asyncio
 
 from orderbook.book import Order, OrderBook, PlaceOrder, Side
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.replica import Replica
+from raftgroup.groups.replica.replica import Replica
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,

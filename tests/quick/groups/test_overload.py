@@ -4,7 +4,14 @@ from itertools import count
 
 import pytest
 
-from raftgroup.groups.overload import BACKLOG_SECONDS, GAP_SECONDS, LATE_SECONDS, LATE_TICKS, LEAST_BACKLOG, Overload
+from raftgroup.groups.admission.overload import (
+    BACKLOG_SECONDS,
+    GAP_SECONDS,
+    LATE_SECONDS,
+    LATE_TICKS,
+    LEAST_BACKLOG,
+    Overload,
+)
 from raftgroup.sessions.envelope import JOINED_BODY_BYTES, EntryType, Request
 from raftgroup.sessions.errors import Unavailable
 from support.groups.proposing_member import ME, ProposingMember

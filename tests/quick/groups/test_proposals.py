@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftgroup.groups.log_queue import REQUEST_BYTES
+from raftgroup.groups.admission.log_queue import REQUEST_BYTES
 from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS, EntryType, Proposal, Request
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from raftgroup.sessions.state import Result
@@ -156,7 +156,7 @@ def test_a_callback_can_end_other_requests(scene, leader, end):
 
 
 def test_proposals_are_sent_in_few_frames(monkeypatch):
-    monkeypatch.setattr("raftgroup.groups.proposals.PROPOSE_BYTES", 31_000)
+    monkeypatch.setattr("raftgroup.groups.admission.proposals.PROPOSE_BYTES", 31_000)
     scene = ProposingMember(most_ahead=1.0)
     for size in (10, 10, 10, 10, 25, 40, 5, 5):
         scene.accept(size=size * 1000)

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from raftgroup.groups.admission.log_queue import FIRST_PACE, JOINED_BYTES, JOINED_SECONDS, REQUEST_BYTES
 from raftgroup.groups.frames import FrameKind
-from raftgroup.groups.log_queue import FIRST_PACE, JOINED_BYTES, JOINED_SECONDS, REQUEST_BYTES
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     COMMAND_TYPES,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftgroup.groups.reads import Reads
+from raftgroup.groups.replica.reads import Reads
 
 
 class Scene:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftgroup.groups.snapshots import SnapshotSchedule
+from raftgroup.groups.replica.snapshots import SnapshotSchedule
 
 MEMBERS = (30, 10, 20)
 

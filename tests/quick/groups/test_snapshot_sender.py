@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftgroup.groups.snapshots import GIVE_UP_SECONDS, RESEND_SECONDS, SnapshotSender
+from raftgroup.groups.replica.snapshots import GIVE_UP_SECONDS, RESEND_SECONDS, SnapshotSender
 from raftgroup.storage import SnapshotInfo
 from support.groups.virtual_runtime import VirtualRuntime
 

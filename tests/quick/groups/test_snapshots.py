@@ -8,7 +8,7 @@ import pytest
 
 from raftgroup.groups.frames import FrameKind
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.snapshots import Snapshots, meta_of
+from raftgroup.groups.replica.snapshots import Snapshots, meta_of
 from raftgroup.raft import InstallSnapshot, RawNode, encode_configuration
 from raftgroup.storage import SnapshotInfo, Store
 from support.groups.virtual_runtime import ImmediateRuntime
@@ -219,7 +219,7 @@ def test_a_malformed_offer_is_rejected(scene, fields):
 async def test_an_installation_keeps_the_vote_and_excludes_other_snapshots_until_it_is_durable(
     scene, monkeypatch, stopped
 ):
-    monkeypatch.setattr("raftgroup.groups.snapshots.restored_state", lambda *_: asyncio.sleep(0, "state"))
+    monkeypatch.setattr("raftgroup.groups.replica.snapshots.restored_state", lambda *_: asyncio.sleep(0, "state"))
     scene.files += [info(20), info(50)]
     scene.snapshots.install(meta_of(info(50)))
     scene.offer()

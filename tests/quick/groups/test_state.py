@@ -5,9 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftgroup.groups.archive_state import Origin, Promotion
-from raftgroup.groups.settings import ALLOWED, Settings, encode_changes
-from raftgroup.groups.state import CheckResult, ReplicatedState
+from raftgroup.groups.state.archive_state import Origin, Promotion
+from raftgroup.groups.state.replicated import CheckResult, ReplicatedState
+from raftgroup.groups.state.settings import ALLOWED, Settings, encode_changes
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,

@@ -3,7 +3,7 @@
 import msgpack
 import pytest
 
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,

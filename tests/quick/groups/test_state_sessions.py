@@ -4,7 +4,7 @@ import msgpack
 import pytest
 from msgspec.structs import replace
 
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.sessions.envelope import (
     EntryType,
 )

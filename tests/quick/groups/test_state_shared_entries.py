@@ -16,8 +16,8 @@ from orderbook.book import (
     Side,
     encode_commands,
 )
-from orderbook.book.constants import CANCELS_PER_BATCH
-from raftgroup.groups.state import ReplicatedState
+from orderbook.book.messages.constants import CANCELS_PER_BATCH
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.packing import PackedEvents
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Proposal, Request

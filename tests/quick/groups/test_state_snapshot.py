@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder
-from orderbook.book.enums import Side, TimeInForce
 from orderbook.book.machine import OrderBook
-from raftgroup.groups.state import ReplicatedState
+from orderbook.book.messages.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder
+from orderbook.book.messages.enums import Side, TimeInForce
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from raftgroup.groups.ticker import Ticker
+from raftgroup.groups.replica.ticker import Ticker
 from raftgroup.runtime import Runtime
 from support.groups.virtual_runtime import VirtualRuntime
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import typer
 
-from orderbook.cli.history import history
+from orderbook.cli.run.history import history
 
 
 def test_variables_can_name_several_credentials_and_archives(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,9 +19,9 @@ from orderbook.addons.history.database import LOST_TRADES, Database
 from orderbook.addons.history.process import probe_application
 from orderbook.client.errors import ApiRejected
 from orderbook.protocol.history_queries import Request, Status
-from orderbook.server.api.errors import ApiError
-from orderbook.server.api.history import HISTORY_ROUTES
-from orderbook.server.api.history_link import HistoryLink
+from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.history_link import HistoryLink
+from orderbook.server.api.routes.history import HISTORY_ROUTES
 from raftgroup.archive.objects import LogName
 from raftgroup.archive.target import Target
 from raftgroup.groups import administration
@@ -226,7 +226,7 @@ async def test_the_follower_makes_room_in_a_limited_file(
 async def test_the_queries_of_a_stranger_leave_room_for_a_trader(
     tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("orderbook.server.api.history_link.MAX_QUERIES", 12)
+    monkeypatch.setattr("orderbook.server.api.http.history_link.MAX_QUERIES", 12)
     venue, is_released, answer = await alone(tmp_path, stack), threading.Event(), reader.answer
     stack.callback(is_released.set)
 

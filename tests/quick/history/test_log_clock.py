@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.server.api.history_link import LogClock
+from orderbook.server.api.http.history_link import LogClock
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 
 

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.book.codec import holds_commands
-from orderbook.book.command_reader import CommandReader
+from orderbook.book.messages.codec import holds_commands
+from orderbook.book.state.command_reader import CommandReader
 
 READER = CommandReader()  # shared, so that earlier bodies have filled its buffers and its cache
 ROWS = [[1, 200, "ETH/USDC", 300, 2**31, 2**53 - 1, None], [], [True, False, "", "trader-é", "x" * 32, "bob"]]

@@ -7,10 +7,10 @@ import msgpack
 import msgspec
 
 from orderbook.book import CloseAccount, DefinePair, DelistPair, EventKind, OpenAccount, PairSpec, Revoke, Role
-from orderbook.book.codec import pack
-from orderbook.book.event_json import results_json
-from orderbook.book.raw_events import to_json
-from orderbook.book.visibility import visible
+from orderbook.book.messages.codec import pack
+from orderbook.book.messages.raw_events import to_json
+from orderbook.book.reads.event_json import results_json
+from orderbook.book.reads.visibility import visible
 from orderbook.protocol import order_frames as frames
 from raftgroup.packing import PackedEvents
 from raftgroup.state_machine import RawEvent

@@ -6,7 +6,7 @@ import pytest
 from aiohttp import ClientSession, web
 from aiohttp.test_utils import TestServer
 
-from orderbook.client.websockets import WebSocketFeedConnection
+from orderbook.client.transport.websockets import WebSocketFeedConnection
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.connection import Connection, NetworkOptions, Reason
 from raftgroup.network.sockets import DialledSocket, websocket_frame

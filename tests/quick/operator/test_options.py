@@ -8,7 +8,7 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from orderbook.cli.program import with_strict_values
+from orderbook.cli.framework.program import with_strict_values
 from orderbook_operator.__main__ import run
 
 

@@ -9,8 +9,8 @@ from unittest.mock import MagicMock, Mock
 
 import pytest
 
-from orderbook.book.constants import MAX_INTEGER
-from orderbook.book.queries import PairView
+from orderbook.book.messages.constants import MAX_INTEGER
+from orderbook.book.reads.queries import PairView
 from orderbook.client.pairs import Pair
 from orderbook_operator.controller.answers import parse_market
 from orderbook_operator.plugin import promote

@@ -13,7 +13,7 @@ from orderbook.addons.population.past import simulated_day
 from orderbook.addons.population.run import terms_of
 from orderbook.addons.population.traders import Decision, Population, Quote, Terms
 from orderbook.book import DefinePair, EventKind, OrderCount, Pairs, PairSpec, TopOfBook
-from orderbook.cli import sandbox
+from orderbook.cli.run import sandbox
 from orderbook.protocol.candles import DAY
 from support.history.logs import START_MS, Log
 from support.paths import ROOT

@@ -18,10 +18,10 @@ from aiohttp.test_utils import make_mocked_request
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from orderbook.protocol.tokens import Refusal, TokenKeys, unsigned
-from orderbook.server.api.access import Grant, HostNames, OpenAccess, TokenAccess
 from orderbook.server.api.application import client_application
-from orderbook.server.api.errors import ApiError
-from orderbook.server.api.websockets import ClientSockets
+from orderbook.server.api.http.access import Grant, HostNames, OpenAccess, TokenAccess
+from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.streams.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
@@ -141,7 +141,7 @@ def test_a_cached_token_is_rejected_after_its_expiry() -> None:
 
 
 def test_the_cache_of_tokens_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("orderbook.server.api.access._MAX_CACHED_TOKENS", 2)
+    monkeypatch.setattr("orderbook.server.api.http.access._MAX_CACHED_TOKENS", 2)
     access = MINTER.access()
     for name in ("alice", "bob", "carol", "alice"):
         assert access.grant(asked(**MINTER.header("trader", name))).name == name

@@ -137,7 +137,7 @@ async def test_a_command_asks_before_it_credits_an_unknown_name(venue: Venue, mo
     assert ", withdrawals frozen: fraud" in (await command("traders --suspended"))[1]
     assert '"suspension": {"reason": "fraud", ' in (await command("traders b --json"))[1]
     assert await command("traders --close alcie") == (1, "Error: alcie has no account\n")
-    monkeypatch.setattr("orderbook.cli.traders._is_interactive", lambda: True)
+    monkeypatch.setattr("orderbook.cli.venue.traders._is_interactive", lambda: True)
     assert (await command("deposit alcie 5 USDC", b"\n"))[0] == 1
     assert (await command("deposit carol 5 USDC", b"y\n"))[0] == 0
     assert (await command("traders --limit 2", role="auditor"))[1].endswith("continue with --after bob\n")
@@ -147,7 +147,7 @@ async def test_a_command_asks_before_it_credits_an_unknown_name(venue: Venue, mo
 
 
 async def test_a_page_waits_until_new_names_are_sorted(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("orderbook.book.lists._SORTED_PER_PAGE", 1)
+    monkeypatch.setattr("orderbook.book.reads.lists._SORTED_PER_PAGE", 1)
     for name in "zyx":
         await venue.call("root", "POST suspend", {"trader": name})
     page = await venue.call("root", "GET traders?after=bob")
@@ -188,7 +188,7 @@ async def test_the_json_stream_accepts_linked_orders_timers_and_client_order_ids
 
 async def test_laws_that_hold_are_not_checked_by_the_node_itself(venue: Venue, monkeypatch) -> None:
     checks = []
-    monkeypatch.setattr("orderbook.book.queries.broken_laws", checks.append)
+    monkeypatch.setattr("orderbook.book.reads.queries.broken_laws", checks.append)
     assert (await venue.call("root", "GET laws"))["violations"] == []
     assert checks == []
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from raftgroup.groups.settings import Settings
+from raftgroup.groups.state.settings import Settings
 from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
 

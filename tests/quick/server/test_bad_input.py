@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 from yarl import URL
 
 from orderbook.server.api.application import MAX_BODY_BYTES, HttpStatistics, client_application, outer_middleware
-from orderbook.server.api.routes import ROUTES
+from orderbook.server.api.routes.table import ROUTES
 from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
 

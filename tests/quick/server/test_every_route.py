@@ -6,7 +6,7 @@ from pathlib import Path
 
 from orderbook.book import Attach, CancelOrder, Deliver
 from orderbook.server.api.application import client_application
-from orderbook.server.api.routes import ROUTES
+from orderbook.server.api.routes.table import ROUTES
 from raftgroup.groups.member import GroupMember
 from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient

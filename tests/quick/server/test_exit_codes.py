@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.server.node import CannotListen, exit_code_of
-from raftgroup.groups.snapshots import ContradictoryData
+from raftgroup.groups.replica.snapshots import ContradictoryData
 from raftgroup.sessions.envelope import UnknownFormat
 from raftgroup.storage import DirectoryLocked, DiskFull, LogCorrupt
 from raftgroup.storage import UnknownFormat as UnknownStorageFormat

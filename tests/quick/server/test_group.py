@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient
 from support.server.trio import Trio, identities

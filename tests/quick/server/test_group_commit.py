@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.book import Order, PlaceOrder, Side, encode_commands
-from raftgroup.groups.group_commit import BUSY, MANY
+from raftgroup.groups.admission.group_commit import BUSY, MANY
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
 from support.groups.members import PAIR

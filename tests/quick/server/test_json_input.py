@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 
 from orderbook.book import Order, PlaceOrder
 from orderbook.protocol.order_frames import MAX_REQUEST_BYTES, MalformedRequest
-from orderbook.server.api.errors import ApiError
-from orderbook.server.api.json_input import parser
-from orderbook.server.api.order_stream_json import read_request
-from orderbook.server.api.orders import NewOrder, NewOrders
+from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.json_input import parser
+from orderbook.server.api.routes.orders import NewOrder, NewOrders
+from orderbook.server.api.streams.order_stream_json import read_request
 from raftgroup.sessions.envelope import MAX_BODY_BYTES
 
 SHORT = {"pair": "ETH/USDC", "side": "ask", "price": 300, "quantity": 5}

@@ -6,12 +6,12 @@ from unittest.mock import Mock
 import pytest
 from pydantic import TypeAdapter, ValidationError
 
-from orderbook.server.api.access import Grant
-from orderbook.server.api.errors import invalid, invalid_by
-from orderbook.server.api.group import MemberIdentity
-from orderbook.server.api.json_input import TooComplex, check_complexity
-from orderbook.server.api.request_turns import RequestTurns
-from orderbook.server.api.websockets import ClientSockets, WebSocketConnection
+from orderbook.server.api.http.access import Grant
+from orderbook.server.api.http.errors import invalid, invalid_by
+from orderbook.server.api.http.json_input import TooComplex, check_complexity
+from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.routes.group import MemberIdentity
+from orderbook.server.api.streams.websockets import ClientSockets, WebSocketConnection
 from raftgroup.roles import Role
 from raftgroup.sessions.errors import Unavailable
 from support.groups.virtual_runtime import VirtualRuntime

@@ -14,7 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from orderbook.protocol.order_frames import SUBPROTOCOL, RequestKind, pack
 from orderbook.server.api.application import HTTP_STATISTICS, client_application
-from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS
+from orderbook.server.api.streams.order_stream import ORDER_STREAM_STATISTICS
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.health import NodeHealth
 from orderbook.server.metrics.exposition import FAMILIES, Metrics, Scraper

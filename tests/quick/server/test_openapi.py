@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 from pydantic import ValidationError
 
-from orderbook.book.raw_events import LAYOUTS, to_json
+from orderbook.book.messages.raw_events import LAYOUTS, to_json
 from orderbook.protocol.responses import ERROR_CODES, EVENT_MODELS
 from orderbook.server.api.application import client_application
-from orderbook.server.api.errors import ApiError, error_of
-from orderbook.server.api.json_input import parser
+from orderbook.server.api.http.errors import ApiError, error_of
+from orderbook.server.api.http.json_input import parser
 from orderbook.server.api.openapi import STREAMS, document
-from orderbook.server.api.routes import ROUTES
+from orderbook.server.api.routes.table import ROUTES
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.sessions.errors import Unavailable
 from support.groups.members import Members

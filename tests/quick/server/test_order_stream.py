@@ -14,7 +14,7 @@ from orderbook.book import Order, PlaceOrder, Side, encode_commands
 from orderbook.protocol.order_frames import MAX_REQUEST_BYTES, SUBPROTOCOL, ReplyKind, RequestKind, pack, unpack_replies
 from orderbook.server.api.application import client_application
 from orderbook.server.orders import entry
-from raftgroup.groups.overload import Overload
+from raftgroup.groups.admission.overload import Overload
 from raftgroup.sessions.state import Outcome
 from support.groups.members import PAIR, SECONDS, Members
 from support.server.http_client import CheckedClient

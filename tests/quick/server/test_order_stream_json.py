@@ -9,7 +9,7 @@ import aiohttp
 import pytest
 import pytest_asyncio
 
-from orderbook.book.constants import FIRST_ASSIGNED_ID
+from orderbook.book.messages.constants import FIRST_ASSIGNED_ID
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from support.groups.members import PAIR, Members

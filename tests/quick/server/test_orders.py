@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from orderbook.book.constants import FIRST_ASSIGNED_ID
-from orderbook.server.api import calls
+from orderbook.book.messages.constants import FIRST_ASSIGNED_ID
 from orderbook.server.api.application import client_application
-from orderbook.server.api.request_turns import RequestTurns
+from orderbook.server.api.http import calls
+from orderbook.server.api.http.scheduler import RequestTurns
 from raftgroup.sessions.errors import OutcomeUnknown
 from raftgroup.storage import OBSTACLES
 from support.groups.members import PAIR, SECONDS, Members
@@ -40,7 +40,7 @@ async def test_a_client_whose_requests_fill_its_share_can_cancel(http: CheckedCl
     await http.call("POST", "/v1/orders", order(1), 201)
     with monkeypatch.context() as patch:
         patch.setattr(RequestTurns, "leave", lambda *_: None)  # as if the following requests were slow
-        patch.setattr("raftgroup.groups.fair_queue.exceeds_share", lambda own, *_: own == 1)
+        patch.setattr("raftgroup.groups.admission.fair_queue.exceeds_share", lambda own, *_: own == 1)
         await http.call("GET", "/v1/orders/1")
         await http.call("GET", "/v1/orders/1", None, 429)
         await http.call("DELETE", "/v1/orders/1")

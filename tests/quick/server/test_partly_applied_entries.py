@@ -6,7 +6,7 @@ from orderbook.book import Order, OrderBook, OrderCount, PlaceOrder, Side, encod
 from orderbook.server.api.application import client_application
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup.groups.member import Consistency
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable

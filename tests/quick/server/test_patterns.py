@@ -12,8 +12,8 @@ from orderbook.protocol import patterns
 from orderbook.protocol.order_frames import MalformedRequest
 from orderbook.protocol.patterns import MEANINGS
 from orderbook.server.api import openapi
-from orderbook.server.api.order_stream_json import read_request
-from orderbook.server.api.routes import ROUTES
+from orderbook.server.api.routes.table import ROUTES
+from orderbook.server.api.streams.order_stream_json import read_request
 from orderbook.server.configuration import ConfigurationError, NodeConfiguration, load
 from support.server.http_client import CheckedClient
 

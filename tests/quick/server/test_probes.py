@@ -11,7 +11,7 @@ from aiohttp.test_utils import TestClient, TestServer
 
 from orderbook.server.health import NodeHealth
 from orderbook.server.probes import STALLED_SECONDS, probe_application, why_not_ready
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from support.groups.members import Members
 from support.waiting import until
 

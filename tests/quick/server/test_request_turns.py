@@ -9,7 +9,7 @@ from typing import Any, cast
 
 import pytest
 
-from orderbook.server.api.request_turns import RequestTurns
+from orderbook.server.api.http.scheduler import RequestTurns
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import Unavailable
 from support.groups.virtual_runtime import VirtualRuntime

@@ -10,8 +10,8 @@ from unittest.mock import Mock
 import pytest
 
 from orderbook.server.state_logger import MemberState, StateLogger, changes, member_state
-from raftgroup.groups.archive_state import Demotion
-from raftgroup.groups.leadership import VersionRaise
+from raftgroup.groups.leader.leadership import VersionRaise
+from raftgroup.groups.state.archive_state import Demotion
 from support.groups.members import Members
 from support.server.trio import Trio
 from support.waiting import until

@@ -11,8 +11,8 @@ import pytest_asyncio
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 
-from orderbook.server.api.access import OpenAccess
 from orderbook.server.api.application import client_application
+from orderbook.server.api.http.access import OpenAccess
 from orderbook.server.api.web_page import add_page_routes, page_files
 from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient

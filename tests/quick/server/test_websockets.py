@@ -11,8 +11,8 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from orderbook.server.api import websockets
-from orderbook.server.api.websockets import WebSocketConnection
+from orderbook.server.api.streams import websockets
+from orderbook.server.api.streams.websockets import WebSocketConnection
 from raftgroup.network.sockets import write_now
 from raftgroup.roles import Role
 from support.waiting import until

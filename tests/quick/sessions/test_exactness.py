@@ -7,7 +7,7 @@ import msgpack
 from hypothesis import event, example, given, settings
 from hypothesis import strategies as st
 
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.sessions.client import Opened, SessionClient
 from raftgroup.sessions.envelope import EntryType
 from raftgroup.sessions.errors import OutcomeUnknown, RequestRejected, Unavailable

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.sessions.envelope import EntryType
 from raftgroup.sessions.idempotency_keys import EXPIRED_PER_ENTRY
 from raftgroup.sessions.state import Outcome

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from raftgroup.groups.entry_spans import MAX_OPEN, EntrySpans
+from raftgroup.groups.replica.entry_spans import MAX_OPEN, EntrySpans
 from raftgroup.raft import Entry, EntryKind
 from raftgroup.sessions.envelope import (
     EntryType,

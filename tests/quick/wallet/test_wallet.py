@@ -14,7 +14,7 @@ import pytest
 import wallet as example
 from orderbook import ApiRejected, GroupError
 from orderbook.book import EnableAccounts
-from orderbook.book.constants import DAY_MS
+from orderbook.book.messages.constants import DAY_MS
 from orderbook.exchange import START_MS
 from support.wallet.incarnations import Incarnation, MovableClient
 from wallet import CONFLICT, Payment, PlayBank, Report, Wallet, WrongGroup, open_database

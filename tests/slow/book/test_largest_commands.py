@@ -13,8 +13,8 @@ from orderbook.book import (
     PlaceOrder,
     Side,
 )
-from orderbook.book import constants as c
-from orderbook.book.codec import pack
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.codec import pack
 from support.book.market import PAIR, Market, order
 
 pytestmark = pytest.mark.long

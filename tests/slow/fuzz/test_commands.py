@@ -16,7 +16,7 @@ import pytest
 
 from orderbook import book
 from orderbook.book import Order, OrderBook, OrderType, PairSpec, PlaceOrder, Side, TimeInForce
-from orderbook.book.raw_events import to_json
+from orderbook.book.messages.raw_events import to_json
 from support.book.invariants import check_structure
 from support.book.laws import Audit
 from support.book.market import PAIR, Context, restored

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from orderbook.book.codec import pack
+from orderbook.book.messages.codec import pack
 from orderbook.cli.match.files import read_instruments, read_json_lines
 from orderbook.cli.match.lobster import read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line

@@ -11,14 +11,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.book.commands import Order, PlaceOrder
-from orderbook.book.enums import Side
+from orderbook.book.messages.commands import Order, PlaceOrder
+from orderbook.book.messages.enums import Side
 from orderbook.protocol import feed_frames, order_frames
 from orderbook.protocol.feed_frames import FeedFrameKind, MalformedFeedFrame, pack_feed_frame
 from orderbook.protocol.order_frames import MalformedRequest, ReplyKind, RequestKind
-from orderbook.server.api import order_stream_json
-from raftgroup.groups.bootstrap import View, view_from_wire
+from orderbook.server.api.streams import order_stream_json
 from raftgroup.groups.frames import Announce, FrameKind, MalformedFrame, pack_frame, unpack_frame
+from raftgroup.groups.lifecycle.bootstrap import View, view_from_wire
 from raftgroup.network import messages
 from raftgroup.network.messages import ControlKind, Hello, MalformedMessage
 from raftgroup.raft import Configuration, Entry, Member, SnapshotMeta

@@ -9,11 +9,11 @@ import msgpack
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orderbook.book.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder
-from orderbook.book.enums import Side
 from orderbook.book.machine import OrderBook
-from raftgroup.groups.settings import Settings, changed
-from raftgroup.groups.state import ReplicatedState
+from orderbook.book.messages.commands import CancelOrder, DefinePair, Order, PairSpec, PlaceOrder
+from orderbook.book.messages.enums import Side
+from raftgroup.groups.state.replicated import ReplicatedState
+from raftgroup.groups.state.settings import Settings, changed
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,

@@ -77,7 +77,7 @@ async def test_the_installed_program_is_compiled_and_replays_the_recorded_flow(s
 def test_a_failed_compilation_is_an_error_only_where_it_could_work(
     sources: Path, variables: dict[str, str], code: int, message: str
 ) -> None:
-    (sources / "node/orderbook/book/matching.py").write_text("a syntax error")
+    (sources / "node/orderbook/book/rules/matching.py").write_text("a syntax error")
     build = f"import hatchling.build, os; os.chdir({str(sources)!r}); hatchling.build.build_wheel('dist')"
     done = call(sys.executable, "-c", build, **variables)
     assert done.returncode == code and message in done.stderr, done.stderr

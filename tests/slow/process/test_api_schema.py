@@ -19,8 +19,8 @@ from hypothesis import HealthCheck, Phase, given, settings
 from schemathesis import GenerationMode
 from schemathesis import checks as check
 
-from orderbook.server.api.calls import Route
-from orderbook.server.api.routes import ROUTES
+from orderbook.server.api.http.calls import Route
+from orderbook.server.api.routes.table import ROUTES
 from support.process.processes import SECONDS, Running, running_group
 
 EXAMPLES = int(os.environ.get("SCHEMA_EXAMPLES", "12"))

@@ -345,5 +345,5 @@ async def test_a_new_group_is_restored_to_before_a_mistake(tmp_path: Path) -> No
 
 
 def test_a_node_imports_obstore_only_for_an_archive() -> None:
-    program = "import sys, orderbook.cli.node, orderbook.server.node; sys.exit('obstore' in sys.modules)"
+    program = "import sys, orderbook.cli.run.node, orderbook.server.node; sys.exit('obstore' in sys.modules)"
     subprocess.run([sys.executable, "-c", program], check=True)

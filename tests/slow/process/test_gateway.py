@@ -29,8 +29,8 @@ from orderbook.addons.gateway.access import UnsuitableGroup
 from orderbook.addons.gateway.keys import Keys
 from orderbook.book import CancelOrder, PlaceOrder
 from orderbook.client.credentials import trusting
-from orderbook.client.feed import Feed
-from orderbook.client.http import HttpConnection
+from orderbook.client.transport.feed import Feed
+from orderbook.client.transport.http import HttpConnection
 from orderbook.protocol.market_data import Gap
 from orderbook.protocol.tokens import GATEWAY_LIMITS, new_private_key, public_jwks, read_private_key
 from orderbook.server import local_tls

@@ -17,7 +17,7 @@ import pytest
 
 from orderbook import AsyncClient
 from orderbook.book._compiled import OPTION
-from orderbook.cli.sandbox import FUNDS
+from orderbook.cli.run.sandbox import FUNDS
 from orderbook.installation import INTERPRETED
 from support.process.processes import SECONDS, command, finish, is_free, local, sandbox, start_command, until
 

@@ -8,7 +8,7 @@ import signal
 from pathlib import Path
 from typing import Any
 
-from orderbook.client.order_stream import OrderStream
+from orderbook.client.transport.order_stream import OrderStream
 from support.paths import RECORDED_FLOW, needs_recorded_flow
 from support.process.processes import (
     SECONDS,

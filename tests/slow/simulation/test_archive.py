@@ -15,11 +15,11 @@ from raftgroup.archive import reader, replay, writer
 from raftgroup.archive.bucket import ArchiveError
 from raftgroup.archive.catalog import Catalog
 from raftgroup.archive.objects import Log
-from raftgroup.groups import bootstrap
-from raftgroup.groups.archive_state import Origin
-from raftgroup.groups.membership import Membership
-from raftgroup.groups.snapshots import Snapshots
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.lifecycle import bootstrap
+from raftgroup.groups.lifecycle.lifecycle import Membership
+from raftgroup.groups.replica.snapshots import Snapshots
+from raftgroup.groups.state.archive_state import Origin
+from raftgroup.groups.state.replicated import ReplicatedState
 from support.simulation.archive_world import ARCHIVE_SEEDS, ArchiveWorld, world_of
 from support.simulation.small_worlds import run
 from support.simulation.successor import Successor, SuccessorNode

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from support.simulation.node import End
 from support.simulation.schedule import COPY_SEEDS
 from support.simulation.small_worlds import a_follower, run, small_world, when

@@ -10,8 +10,8 @@ import pytest
 
 from orderbook.addons.fix.outbound import MailboxOutbox
 from orderbook.book import OrderBook
-from orderbook.book import constants as c
-from orderbook.book.mailboxes import Mailbox, MailboxTable
+from orderbook.book.messages import constants as c
+from orderbook.book.state.mailboxes import Mailbox, MailboxTable
 from raftgroup.state_machine import ApplyContext
 from support.simulation.fix.world import FIX_SEEDS, FixWorld
 from support.simulation.laws import LawBroken

@@ -2,10 +2,10 @@
 
 import pytest
 
-from raftgroup.groups.membership import Membership
+from raftgroup.groups.lifecycle.lifecycle import Membership
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.replica import Phase
-from raftgroup.groups.snapshots import SnapshotSender
+from raftgroup.groups.replica.replica import Phase
+from raftgroup.groups.replica.snapshots import SnapshotSender
 from raftgroup.network.messages import Reason
 from raftgroup.network.peers import Peers
 from raftgroup.storage import Store

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from orderbook.book import RejectReason
-from orderbook.book import commands as all_commands
+from orderbook.book.messages import commands as all_commands
 from raftgroup.sessions.envelope import EntryType
 from support.book.laws import EVENT_NAMES
 from support.simulation.client import Status, WriteMode

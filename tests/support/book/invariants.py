@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from orderbook.book import BrokenLaws, EventKind, OrderBook, OrderStatus, Pairs, Side, TopOfBook, typed
-from orderbook.book.constants import (
+from orderbook.book.messages.constants import (
     BALANCE_BYTES,
     DETAILS_BYTES,
     EXPIRY_BYTES,
@@ -18,11 +18,11 @@ from orderbook.book.constants import (
     SUSPENSION_BYTES,
     TRADER_BYTES,
 )
-from orderbook.book.enums import Execution
-from orderbook.book.finished import kept_orders
-from orderbook.book.levels import LevelBook
-from orderbook.book.raw_events import public
-from orderbook.book.state_hash import HASH_MASK
+from orderbook.book.messages.enums import Execution
+from orderbook.book.messages.levels import LevelBook
+from orderbook.book.messages.raw_events import public
+from orderbook.book.rules.finished import kept_orders
+from orderbook.book.state.state_hash import HASH_MASK
 from raftgroup.state_machine import RawEvent
 
 

@@ -33,7 +33,7 @@ from orderbook.book import (
     TopOfBook,
     typed,
 )
-from orderbook.book.codec import pack
+from orderbook.book.messages.codec import pack
 from raftgroup.state_machine import ApplyContext, RawEvent
 from support.book.invariants import Ledger, check_structure
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orderbook.book import CancelReason, EventKind, OrderStatus, SelfTrade, Side, typed
-from orderbook.book.raw_events import public
+from orderbook.book.messages.raw_events import public
 from raftgroup.state_machine import RawEvent
 
 OF_ORDERS = {EventKind[name] for name in ("ACCEPTED", "AMENDED", "CONTINUED", "CANCELLED")}

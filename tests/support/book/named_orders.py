@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from orderbook.book import DefinePair, OrderBook, PairSpec, PlaceOrder, Side
-from orderbook.book import command_fields as at
-from orderbook.book import constants as c
-from orderbook.book.codec import pack
-from raftgroup.groups.settings import Settings, shares
+from orderbook.book.messages import command_fields as at
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.codec import pack
+from raftgroup.groups.state.settings import Settings, shares
 from support.book.market import PAIR, Context, order
 
 ROOM_WITH_1_GIB = shares(Settings(member_memory=1 << 30)).machine

@@ -12,7 +12,7 @@ from pathlib import Path
 from random import Random
 
 from orderbook.book import FORM, DefinePair, OrderBook, PairSpec, encode_commands
-from orderbook.book.codec import pack
+from orderbook.book.messages.codec import pack
 from orderbook.cli.match.files import read_json_lines
 from orderbook.cli.match.matcher import Matcher
 from support.book.flows import random_row

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import quote
 
-from orderbook.client.http import Document, HttpConnection
+from orderbook.client.transport.http import Document, HttpConnection
 
 
 class ApiClient(HttpConnection):

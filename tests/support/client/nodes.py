@@ -10,9 +10,9 @@ from typing import Any, Self
 
 from orderbook import AsyncClient
 from orderbook.book import OrderBook, Resume
-from orderbook.server.api.access import OpenAccess
 from orderbook.server.api.application import client_application
-from orderbook.server.api.websockets import ClientSockets
+from orderbook.server.api.http.access import OpenAccess
+from orderbook.server.api.streams.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup import Group, Network, ReplicaOptions
 from raftgroup.network.http_server import HttpServer

@@ -19,7 +19,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from orderbook.client.http import Document
+from orderbook.client.transport.http import Document
 from orderbook.protocol.tokens import new_private_key
 from orderbook.server.local_group import LocalGroup, ServiceProcess
 from raftgroup.asyncio_runtime import AsyncioRuntime

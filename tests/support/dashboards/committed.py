@@ -6,8 +6,8 @@ import json
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from orderbook_dashboards.generate import FOLDER
 from support.paths import ROOT
+from tools.dashboards.generate import FOLDER
 
 FILES = sorted((ROOT / FOLDER).glob("*.json"))
 NAMES = [file.stem for file in FILES]

@@ -23,7 +23,7 @@ from orderbook.book import (
     encode_commands,
     typed,
 )
-from orderbook.book.raw_events import OFFSET
+from orderbook.book.messages.raw_events import OFFSET
 from raftgroup.state_machine import ApplyContext, RawEvent
 
 PAIR = "ETH/USDC"

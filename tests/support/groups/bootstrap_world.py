@@ -6,8 +6,8 @@ from collections import deque
 from random import Random
 from typing import Any
 
-from raftgroup.groups.bootstrap import BootstrapProtocol, View, pack_announcement, view_from_wire
 from raftgroup.groups.frames import Announce, unpack_frame
+from raftgroup.groups.lifecycle.bootstrap import BootstrapProtocol, View, pack_announcement, view_from_wire
 from raftgroup.raft.types import Member
 from support.groups.virtual_runtime import VirtualRuntime
 

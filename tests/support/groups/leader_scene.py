@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import cast
 
-from raftgroup.groups.leadership import Leadership
+from raftgroup.groups.leader.leadership import Leadership
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.envelope import (

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 import msgpack
 
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,

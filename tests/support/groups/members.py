@@ -9,10 +9,10 @@ from pathlib import Path
 from orderbook.book import OrderBook, TopOfBook
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.groups.identity import group_id
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup
+from raftgroup.groups.lifecycle.source import Source
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.source import Source
 from raftgroup.network.channel import Channel
 from raftgroup.storage import Disk, StoreOptions
 from support.waiting import until

@@ -5,11 +5,11 @@ from __future__ import annotations
 from itertools import count
 from typing import Any
 
+from raftgroup.groups.admission.group_commit import GroupCommit
+from raftgroup.groups.admission.proposals import Proposals
 from raftgroup.groups.frames import FrameKind
-from raftgroup.groups.group_commit import GroupCommit
-from raftgroup.groups.leadership import Places
+from raftgroup.groups.leader.leadership import Places
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.proposals import Proposals
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Proposal, Request, decode_proposal
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable

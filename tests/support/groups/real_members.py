@@ -7,7 +7,7 @@ from pathlib import Path
 
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.network.channel import Channel
 from raftgroup.network.peers import Peers
 from support import waiting

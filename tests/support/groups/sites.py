@@ -17,10 +17,10 @@ from raftgroup.archive.source import ArchiveSource, Place, Start
 from raftgroup.archive.target import END, Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups import administration
-from raftgroup.groups.archive_state import ArchiveState, Origin, Promotion
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
+from raftgroup.groups.state.archive_state import ArchiveState, Origin, Promotion
 from raftgroup.raft import Member
 from raftgroup.state_machine import ApplyContext, RawEvent
 from raftgroup.storage import StoreOptions

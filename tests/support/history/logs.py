@@ -9,7 +9,7 @@ from typing import Any
 from orderbook import book
 from orderbook.addons.history.records import Batch, Entry
 from orderbook.book import Command, Order, OrderBook, OrderType, PlaceOrder, Side
-from orderbook.book.enums import SelfTrade, TimeInForce
+from orderbook.book.messages.enums import SelfTrade, TimeInForce
 from orderbook.server.feeds.audit import audited
 from support.book.market import Context
 

@@ -19,7 +19,7 @@ from orderbook.addons.history.process import query_application
 from orderbook.addons.history.source import Source
 from orderbook.client.credentials import ClientCredentials
 from orderbook.server.api.application import client_application
-from orderbook.server.api.history_link import HistoryLink
+from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from raftgroup.archive.objects import public_key_of
 from raftgroup.archive.reader import Archive

@@ -40,13 +40,13 @@ import aiohttp
 from msgspec.structs import astuple
 
 from orderbook.book import to_json
-from orderbook.book.codec import pack
+from orderbook.book.messages.codec import pack
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import ApiRejected
-from orderbook.client.feed import Feed
-from orderbook.client.http import HttpConnection
-from orderbook.client.order_stream import OrderStream
-from orderbook.client.websockets import WebSocketFeedSource
+from orderbook.client.transport.feed import Feed
+from orderbook.client.transport.http import HttpConnection
+from orderbook.client.transport.order_stream import OrderStream
+from orderbook.client.transport.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, LoggedEvent
 from orderbook.protocol.order_frames import BatchAnswer

@@ -7,7 +7,7 @@ import time
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook.protocol.tokens import MAX_LIFETIME_SECONDS, ROLES, KeyLimits, SigningKey, TokenKeys, mint, public_jwks
-from orderbook.server.api.access import TokenAccess
+from orderbook.server.api.http.access import TokenAccess
 
 AUDIENCE = "the exchange"
 UNLIMITED = KeyLimits(tuple(ROLES), MAX_LIFETIME_SECONDS)

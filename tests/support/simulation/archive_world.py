@@ -23,9 +23,9 @@ from raftgroup.archive.reader import Archive, index_of
 from raftgroup.archive.replay import Replay, verify
 from raftgroup.archive.target import Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
-from raftgroup.groups.archive_state import Position
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.archive_state import Position
+from raftgroup.groups.state.replicated import ReplicatedState
 from support.faults.bucket import FaultyBucket
 from support.simulation.fix.world import FIX_SEEDS, FixWorld
 from support.simulation.laws import LawBroken

@@ -11,14 +11,14 @@ from raftgroup.groups.options import ReplicaOptions
 
 SMALL = {
     "raftgroup.sessions.idempotency_keys.EXPIRED_PER_ENTRY": 1,
-    "raftgroup.groups.log_queue.LEAST_PACE": 1e-6,  # a millisecond for a request
-    "raftgroup.groups.log_queue.JOINED_SECONDS": 0.004,
-    "raftgroup.groups.overload.BACKLOG_SECONDS": 0.01,
-    "raftgroup.groups.overload.LATE_SECONDS": 0.005,
-    "raftgroup.groups.overload.LATE_TICKS": 0,
-    "raftgroup.groups.overload.LEAST_BACKLOG": 2,
-    "raftgroup.groups.proposals.JOINED_BYTES": 5_000,
-    "raftgroup.groups.proposals.PROPOSE_BYTES": 300,
+    "raftgroup.groups.admission.log_queue.LEAST_PACE": 1e-6,  # a millisecond for a request
+    "raftgroup.groups.admission.log_queue.JOINED_SECONDS": 0.004,
+    "raftgroup.groups.admission.overload.BACKLOG_SECONDS": 0.01,
+    "raftgroup.groups.admission.overload.LATE_SECONDS": 0.005,
+    "raftgroup.groups.admission.overload.LATE_TICKS": 0,
+    "raftgroup.groups.admission.overload.LEAST_BACKLOG": 2,
+    "raftgroup.groups.admission.proposals.JOINED_BYTES": 5_000,
+    "raftgroup.groups.admission.proposals.PROPOSE_BYTES": 300,
     "raftgroup.packing._CHUNK_BYTES": 300,
     "raftgroup.sessions.state.CLOSED_BYTES_PER_ENTRY": 500,
     "raftgroup.sessions.state.CLOSED_PER_ENTRY": 1,

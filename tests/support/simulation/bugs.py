@@ -17,18 +17,19 @@ import pytest
 from msgspec import structs
 
 from orderbook.book import FEE_ACCOUNT, OrderBook
-from orderbook.book.accounts import change_balance
-from orderbook.client.feed import Feed
+from orderbook.book.rules.accounts import change_balance
+from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedRequest
 from orderbook.server.feeds.publisher import Feeds, Subscription
-from raftgroup.groups import log_verification, state
-from raftgroup.groups import membership as group_membership
-from raftgroup.groups.leader_clocks import LeaderClocks
-from raftgroup.groups.member_reports import MemberReports
-from raftgroup.groups.proposals import Proposals
-from raftgroup.groups.reads import Reads
-from raftgroup.groups.replica import Replica
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.admission.proposals import Proposals
+from raftgroup.groups.leader.leader_clocks import LeaderClocks
+from raftgroup.groups.leader.member_reports import MemberReports
+from raftgroup.groups.lifecycle import lifecycle as group_membership
+from raftgroup.groups.replica import log_verification
+from raftgroup.groups.replica.reads import Reads
+from raftgroup.groups.replica.replica import Replica
+from raftgroup.groups.state import replicated as state
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.network import peers
 from raftgroup.network.admission import NameOwnership, why_refused
 from raftgroup.raft import Configuration, Entry, membership

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from math import inf
 
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.replica import Replica
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.replica.replica import Replica
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.raft import Configuration, Entry, EntryKind, Member
 from raftgroup.sessions.envelope import EntryType, decode_entry
 from raftgroup.sessions.state import Outcome, Result

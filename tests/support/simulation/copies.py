@@ -19,7 +19,7 @@ from copy import copy
 from random import Random
 from typing import TYPE_CHECKING
 
-from raftgroup.groups.replica import Phase, Replica
+from raftgroup.groups.replica.replica import Phase, Replica
 from raftgroup.raft import Outgoing
 from raftgroup.raft.messages import AppendReply, HeartbeatReply, Vote, VoteReply
 from support.simulation.laws import LawBroken

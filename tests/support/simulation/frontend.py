@@ -18,7 +18,7 @@ import msgpack
 
 from raftgroup.groups.local import LocalTransport
 from raftgroup.groups.member import Consistency, GroupMember
-from raftgroup.groups.replica import Replica
+from raftgroup.groups.replica.replica import Replica
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.envelope import EntryType, Request

@@ -26,8 +26,8 @@ from typing import Any, NamedTuple
 import msgspec
 
 from orderbook.book import Assets, OrderBook, Pairs
-from raftgroup.groups.replica import Phase, Replica
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.replica.replica import Phase, Replica
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.raft import Configuration, Entry, EntryKind, Outgoing, RaftRole, RawNode, Ready, decode_configuration
 from raftgroup.raft.messages import AppendReply, Vote, VoteReply
 from raftgroup.sessions.envelope import COMMAND_TYPES, EntryType

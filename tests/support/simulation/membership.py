@@ -13,7 +13,7 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING
 
-from raftgroup.groups.replica import Phase, Replica
+from raftgroup.groups.replica.replica import Phase, Replica
 from raftgroup.raft import Configuration, Member, MembershipRejected, NotLeader
 from support.simulation.damage import flip_a_bit
 from support.simulation.node import DIRECTORY, Copy, End, Node

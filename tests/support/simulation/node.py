@@ -8,10 +8,10 @@ from enum import Enum
 from random import Random
 from typing import NamedTuple
 
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.membership import GroupSetup
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.replica import Phase, Replica
+from raftgroup.groups.replica.replica import Phase, Replica
 from raftgroup.raft import Member
 from raftgroup.sessions.envelope import UnknownFormat
 from raftgroup.storage import DiskFull, Identity, StorageError, StoreOptions

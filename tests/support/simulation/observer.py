@@ -8,12 +8,12 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from orderbook.client.feed import Feed
+from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Gap, Reset
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.state import Applied
+from raftgroup.groups.state.replicated import Applied
 from raftgroup.runtime import Conditions
 from support.simulation.laws import LawBroken
 from support.simulation.node import Node

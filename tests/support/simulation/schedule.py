@@ -10,8 +10,8 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING, NamedTuple
 
-from raftgroup.groups.replica import Replica
-from raftgroup.groups.settings import encode_changes
+from raftgroup.groups.replica.replica import Replica
+from raftgroup.groups.state.settings import encode_changes
 from raftgroup.raft import RaftRequestRejected
 from raftgroup.roles import Role as PrincipalRole
 from raftgroup.sessions.envelope import EntryType, Request

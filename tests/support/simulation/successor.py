@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING
 from raftgroup.archive.bucket import Reason
 from raftgroup.archive.source import ArchiveSource, Start
 from raftgroup.archive.writer import Archiver
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.membership import GroupSetup
-from raftgroup.groups.state import Applied
+from raftgroup.groups.state.replicated import Applied
 from support.faults.disk import FaultyDisk
 from support.faults.network import FaultyNetwork
 from support.simulation.laws import LawBroken

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from raftgroup.groups.frames import RaftFrame, SnapshotChunk, unpack_frame
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.settings import encode_changes
+from raftgroup.groups.state.settings import encode_changes
 from raftgroup.raft import RaftRole
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request

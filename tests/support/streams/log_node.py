@@ -14,8 +14,8 @@ from orderbook.book import Command, DefinePair, Order, OrderBook, PairSpec, Plac
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, unpack_feed_frame
 from orderbook.server.feeds.packets import Packet
 from orderbook.server.feeds.publisher import FeedOptions, Feeds, Subscription
-from raftgroup.groups.replica import Phase
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.replica.replica import Phase
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,

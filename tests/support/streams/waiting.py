@@ -6,7 +6,7 @@ import asyncio
 from functools import partial
 from typing import Any
 
-from orderbook.client.feed import Feed
+from orderbook.client.transport.feed import Feed
 from support import waiting
 
 SECONDS = 5

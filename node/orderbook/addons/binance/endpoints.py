@@ -24,7 +24,7 @@ from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import Proxies, RateLimit, client_address
 from orderbook.addons.binance.venue import Reader, Venue
 from orderbook.addons.gateway.keys import ApiKey, Keys
-from raftgroup.groups.fair_queue import Budgets
+from raftgroup.groups.admission.fair_queue import Budgets
 from raftgroup.network.connection_slots import network_of
 from raftgroup.network.http_server import mark_authenticated
 from raftgroup.sessions.errors import GroupError, Unavailable

@@ -20,8 +20,8 @@ from orderbook.addons.binance.venue import Venue
 from orderbook.addons.gateway.access import STREAM_OBSERVER, UnsuitableGroup
 from orderbook.addons.gateway.market_feed import LISTING_EVENTS, RETRY_SECONDS, MarketFeed, read_books
 from orderbook.book import EventKind, Fill, Side
-from orderbook.book.levels import level_changes
-from orderbook.book.raw_events import position_of
+from orderbook.book.messages.levels import level_changes
+from orderbook.book.messages.raw_events import position_of
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected
 from orderbook.protocol.market_data import BookDelta, Depth, FeedBroken, LoggedEvent, ResumeToken, SubscriptionRejected

@@ -15,7 +15,7 @@ from orderbook.addons.binance.symbols import (
     read_steps,
 )
 from orderbook.book import Order, OrderState, PlaceOco
-from orderbook.book.constants import MAX_ICEBERG_PARTS
+from orderbook.book.messages.constants import MAX_ICEBERG_PARTS
 from orderbook.client.backend import Document
 
 _SIDES = {"BUY": "bid", "SELL": "ask"}

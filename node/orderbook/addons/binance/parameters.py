@@ -16,7 +16,7 @@ from urllib.parse import parse_qsl
 import msgspec
 
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.book.constants import MAX_INTEGER
+from orderbook.book.messages.constants import MAX_INTEGER
 
 _T = TypeVar("_T")
 _INTEGER = re.compile(r"[0-9]{1,16}")

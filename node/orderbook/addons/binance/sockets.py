@@ -15,7 +15,7 @@ from aiohttp import WSCloseCode, WSMsgType, web
 
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.gateway.keys import ApiKey
-from raftgroup.groups.fair_queue import Budgets
+from raftgroup.groups.admission.fair_queue import Budgets
 from raftgroup.network.connection_slots import ConnectionSlots
 from raftgroup.network.http_server import mark_authenticated, mark_processed
 from raftgroup.network.sockets import AcceptedSocket, write_now

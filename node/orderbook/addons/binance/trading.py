@@ -21,10 +21,10 @@ from orderbook.addons.binance.errors import DUPLICATE_ORDER, RESTRICTED, UNKNOWN
 from orderbook.addons.binance.reports import OrdersById
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.book import FindOrder, OrderState
-from orderbook.book.commands import CancelAll, CancelOrder, Order, PlaceOco, PlaceOrder
-from orderbook.book.enums import CancelReason, OrderStatus, RejectReason
-from orderbook.book.events import Cancelled
-from orderbook.book.results import CommandResult
+from orderbook.book.messages.commands import CancelAll, CancelOrder, Order, PlaceOco, PlaceOrder
+from orderbook.book.messages.enums import CancelReason, OrderStatus, RejectReason
+from orderbook.book.messages.events import Cancelled
+from orderbook.book.messages.results import CommandResult
 from orderbook.client.backend import Document
 from orderbook.client.errors import CommandRejected
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown

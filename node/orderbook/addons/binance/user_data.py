@@ -32,7 +32,7 @@ from orderbook.book import (
     TransferStatus,
     TransferType,
 )
-from orderbook.book.raw_events import traders_of
+from orderbook.book.messages.raw_events import traders_of
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
 from raftgroup.sessions.errors import GroupError, Unavailable

@@ -18,7 +18,7 @@ from orderbook.book import Command, CommandResult, Pairs
 from orderbook.client.backend import Document
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.routes import pairs_of
-from orderbook.server.api.request_turns import RequestTurns
+from orderbook.server.api.http.scheduler import RequestTurns
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError, Unavailable
 

@@ -30,7 +30,7 @@ from orderbook.addons.gateway.access import Access
 from orderbook.addons.gateway.keys import FixKey, SessionKind
 from orderbook.book import Command, MailboxItem, Orders, OrderState
 from orderbook.client.errors import GroupError, MailboxLost, RequestRejected
-from orderbook.client.mailboxes import MailboxSession
+from orderbook.client.transport.mailboxes import MailboxSession
 from raftgroup.network.listener import UNREAD_SECONDS, Accepted
 from raftgroup.runtime import Runtime
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from orderbook.addons.fix.codec import SOH, Message, compose, timestamp
 from orderbook.addons.fix.fields import BOOLEAN, CHARACTER, COUNT, INTEGER, Layout, Table
 from orderbook.book import EventKind, Fill, Side
-from orderbook.book.levels import level_changes
+from orderbook.book.messages.levels import level_changes
 from orderbook.client.pairs import Pair
 from orderbook.protocol.market_data import BookDelta, Depth, LoggedEvent
 

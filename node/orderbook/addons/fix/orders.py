@@ -27,7 +27,7 @@ from orderbook.book import (
     SelfTrade,
     TimeInForce,
 )
-from orderbook.book.constants import MAX_REQUEST
+from orderbook.book.messages.constants import MAX_REQUEST
 from orderbook.client.pairs import Listing, Pair, Step
 from raftgroup.runtime import Runtime
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from orderbook.book import EventKind
 from orderbook.client.async_client import AsyncClient
-from orderbook.client.feed import Feed
+from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Depth, LoggedEvent, ResumeToken
 from raftgroup.runtime import Runtime

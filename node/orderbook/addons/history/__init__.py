@@ -18,5 +18,5 @@
 ===============  ================================================================================
 
 ``orderbook.protocol`` has what nodes share with it: ``history_queries`` and ``candles``.
-``orderbook.server.api.history`` is the node's side.
+``orderbook.server.api.routes.history`` is the node's side.
 """

@@ -15,7 +15,7 @@ from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.catalog import Catalog, Chain, lineage
 from raftgroup.archive.objects import LogName, SnapshotName
 from raftgroup.archive.reader import Archive
-from raftgroup.groups.archive_state import Branch
+from raftgroup.groups.state.archive_state import Branch
 
 NO_END = 1 << 63
 

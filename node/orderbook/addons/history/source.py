@@ -16,7 +16,7 @@ from orderbook.addons.history.archives import NO_END, Archives, Stretch
 from orderbook.addons.history.records import Batch, Entry
 from orderbook.book import OrderBook
 from orderbook.client.async_client import AsyncClient
-from orderbook.client.feed import Feed
+from orderbook.client.transport.feed import Feed
 from orderbook.protocol.archive_responses import GroupArchive
 from orderbook.protocol.feed_frames import AUDITED, Audited, FeedKind
 from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
@@ -25,7 +25,7 @@ from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Chain
 from raftgroup.archive.objects import Damaged, LogName
 from raftgroup.archive.replay import Replay
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.raft import Entry as LogEntry
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError

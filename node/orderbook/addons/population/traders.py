@@ -23,7 +23,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from orderbook.book import CancelAll, Order, PlaceOrder, Side
-from orderbook.book.enums import SelfTrade, TimeInForce
+from orderbook.book.messages.enums import SelfTrade, TimeInForce
 
 MIN_TRADERS = 3  # one of each kind
 MAX_TRADERS = 1000

@@ -20,12 +20,12 @@ from orderbook.book import Assets, OrderBook, OrderCount, Pairs
 from orderbook.cli.archive import control, records
 from orderbook.cli.archive import export as exporting
 from orderbook.cli.archive.keys import KEY_SOURCES, ensure_signing_key
-from orderbook.cli.connection import EXIT_REJECTED, EXIT_UNAVAILABLE, AsJson
-from orderbook.cli.options import LastDay, OnlyDay, Zone, period_of
-from orderbook.cli.output import check_files, make_output_optional, open_output, required
-from orderbook.cli.program import Subcommands, check_pattern
-from orderbook.cli.tables import PlainTable, printable, show, show_values
-from orderbook.cli.tokens import parse_duration
+from orderbook.cli.framework.connection import EXIT_REJECTED, EXIT_UNAVAILABLE, AsJson
+from orderbook.cli.framework.options import LastDay, OnlyDay, Zone, period_of
+from orderbook.cli.framework.output import check_files, make_output_optional, open_output, required
+from orderbook.cli.framework.program import Subcommands, check_pattern
+from orderbook.cli.framework.tables import PlainTable, printable, show, show_values
+from orderbook.cli.venue.tokens import parse_duration
 from orderbook.protocol import patterns
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Catalog
@@ -36,9 +36,9 @@ from raftgroup.archive.replay import Replay
 from raftgroup.archive.replay import verify as verify_chain
 from raftgroup.archive.target import END, Target, parse_target, time_text
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.archive_state import Origin
-from raftgroup.groups.source import prepare_directories
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.lifecycle.source import prepare_directories
+from raftgroup.groups.state.archive_state import Origin
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.runtime import Runtime
 from raftgroup.storage import Disk
 

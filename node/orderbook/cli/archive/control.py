@@ -6,9 +6,17 @@ from typing import Annotated
 
 import typer
 
-from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, AsJson, Nodes, Patience, run, with_credentials
-from orderbook.cli.program import check_pattern
-from orderbook.cli.tables import print_json, print_result, printable
+from orderbook.cli.framework.connection import (
+    DEFAULT_NODES,
+    EXIT_REJECTED,
+    AsJson,
+    Nodes,
+    Patience,
+    run,
+    with_credentials,
+)
+from orderbook.cli.framework.program import check_pattern
+from orderbook.cli.framework.tables import print_json, print_result, printable
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol import patterns
 from orderbook.protocol.archive_responses import PromotionResponse

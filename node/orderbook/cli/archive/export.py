@@ -16,7 +16,7 @@ from raftgroup.archive.catalog import Catalog, gap_error
 from raftgroup.archive.reader import Archive, index_of
 from raftgroup.archive.replay import Replay
 from raftgroup.archive.target import Target, time_text
-from raftgroup.groups.state import Applied
+from raftgroup.groups.state.replicated import Applied
 from raftgroup.raft import Entry
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.envelope import Proposal

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import typer
 
-from orderbook.cli.output import required
+from orderbook.cli.framework.output import required
 from orderbook.protocol.tokens import new_private_key, read_private_key
 from orderbook.server.local_tls import write_private
 from raftgroup.archive.objects import public_key_of

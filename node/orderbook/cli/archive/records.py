@@ -9,7 +9,7 @@ from typing import IO, Any
 
 import msgspec
 
-from orderbook.book.raw_events import AMOUNT_FIELDS, LAYOUTS, enum_in
+from orderbook.book.messages.raw_events import AMOUNT_FIELDS, LAYOUTS, enum_in
 from orderbook.cli.archive.export import Record
 
 ROW_GROUP = 50_000

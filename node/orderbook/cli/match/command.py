@@ -15,7 +15,8 @@ from typing import IO, Annotated, Any
 import typer
 
 from orderbook.book import OrderBook, Pairs, TopOfBook
-from orderbook.book.constants import MAX_INTEGER
+from orderbook.book.messages.constants import MAX_INTEGER
+from orderbook.cli.framework.output import STANDARD, check_files
 from orderbook.cli.match.files import (
     FORMAT_HELP,
     FileFormat,
@@ -27,7 +28,6 @@ from orderbook.cli.match.files import (
 )
 from orderbook.cli.match.lobster import Deviation, describe_deviations
 from orderbook.cli.match.matcher import InvalidLine, Line, Matcher
-from orderbook.cli.output import STANDARD, check_files
 
 Instruments = Annotated[
     Path | None, typer.Option(help="Tick and lot of each pair. Commands for other pairs are rejected.")

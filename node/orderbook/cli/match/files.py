@@ -30,14 +30,14 @@ from enum import StrEnum
 from pathlib import Path
 from typing import IO, Any
 
-from orderbook.book import constants as c
 from orderbook.book import to_json
-from orderbook.book.commands import ChangePair, Order, PairSpec, PlaceOco
-from orderbook.book.enums import OrderType, SelfTrade, Side, TimeInForce
-from orderbook.book.raw_events import AMOUNT_FIELDS
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.commands import ChangePair, Order, PairSpec, PlaceOco
+from orderbook.book.messages.enums import OrderType, SelfTrade, Side, TimeInForce
+from orderbook.book.messages.raw_events import AMOUNT_FIELDS
+from orderbook.cli.framework.output import STANDARD, open_text_output
 from orderbook.cli.match.lobster import Deviation, milliseconds, pair_of, read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line
-from orderbook.cli.output import STANDARD, open_text_output
 from orderbook.protocol import strict
 from raftgroup.state_machine import RawEvent
 

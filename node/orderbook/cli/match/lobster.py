@@ -32,7 +32,7 @@ from heapq import heappop, heappush
 from typing import Any, NamedTuple
 
 from orderbook.book import FindOrder, OrderState, OrderStatus, PairSpec
-from orderbook.book import constants as c
+from orderbook.book.messages import constants as c
 from orderbook.cli.match.matcher import InvalidLine, Line, Matcher
 from orderbook.protocol.strict import decimal, whole_number
 

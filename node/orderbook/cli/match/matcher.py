@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from orderbook.book import DefinePair, EventKind, OrderBook, PairSpec, RejectReason, Role
-from orderbook.book.codec import encode_commands, pack
+from orderbook.book.messages.codec import encode_commands, pack
 from raftgroup.state_machine import ApplyContext, RawEvent
 
 

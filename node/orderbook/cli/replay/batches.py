@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 import msgpack
 
 from orderbook.book import DefinePair, PairSpec
-from orderbook.book.constants import MAX_COMMAND_BYTES, MAX_TRADER
+from orderbook.book.messages.constants import MAX_COMMAND_BYTES, MAX_TRADER
 from orderbook.cli.match.matcher import InvalidLine, Line
 from raftgroup.sessions.envelope import MAX_BODY_BYTES
 

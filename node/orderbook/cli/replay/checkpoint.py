@@ -14,7 +14,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import Self
 
-from orderbook.cli.output import required
+from orderbook.cli.framework.output import required
 from raftgroup.storage.disk import sync_descriptor
 
 VERSION = 2

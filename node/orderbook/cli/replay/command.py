@@ -16,12 +16,12 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
 from orderbook.book import DefinePair, Side
-from orderbook.cli.connection import DEFAULT_NODES, EXIT_USAGE, Nodes, connect, exit_code_of, parse_nodes
+from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_USAGE, Nodes, connect, exit_code_of, parse_nodes
+from orderbook.cli.framework.output import EXIT_OUTPUT_FAILED, STANDARD, OutputError, check_files, make_output_optional
 from orderbook.cli.match.command import Book, Events, Format, Instruments, SummaryAsJson
 from orderbook.cli.match.files import FORMAT_HELP, FileFormat, describe, open_writer, read_commands, read_pairs
 from orderbook.cli.match.lobster import Deviation, describe_deviations
 from orderbook.cli.match.matcher import InvalidLine
-from orderbook.cli.output import EXIT_OUTPUT_FAILED, STANDARD, OutputError, check_files, make_output_optional
 from orderbook.cli.replay.batches import BatchLimits, divide
 from orderbook.cli.replay.checkpoint import Checkpoint, CheckpointError, digest_source, temporary_of
 from orderbook.cli.replay.run import EventFile, Pace, PairConflict, Replay

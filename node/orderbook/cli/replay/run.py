@@ -12,10 +12,10 @@ from time import monotonic
 from typing import IO
 
 from orderbook.book import EventKind, typed
-from orderbook.book.events import PairDefined, Rejected
-from orderbook.book.raw_events import KIND, OFFSET
+from orderbook.book.messages.events import PairDefined, Rejected
+from orderbook.book.messages.raw_events import KIND, OFFSET
+from orderbook.cli.framework.output import STANDARD, open_output, required
 from orderbook.cli.match.files import event_line
-from orderbook.cli.output import STANDARD, open_output, required
 from orderbook.cli.replay.batches import NO_LINE, Batch
 from orderbook.cli.replay.checkpoint import Checkpoint, CheckpointError
 from orderbook.protocol.order_frames import BatchAnswer

@@ -13,15 +13,15 @@ import typer
 from rich.console import Console, RenderableType
 
 from orderbook.book import Fill, Fills, Side
-from orderbook.cli.connection import DEFAULT_NODES, EXIT_REJECTED, Nodes, Patience, run, used_credentials
-from orderbook.cli.options import PairArgument
-from orderbook.cli.tables import print_json, printable, time_of
+from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_REJECTED, Nodes, Patience, run, used_credentials
+from orderbook.cli.framework.options import PairArgument
+from orderbook.cli.framework.tables import print_json, printable, time_of
 from orderbook.cli.watch.group_view import GroupView
 from orderbook.cli.watch.market_view import Item, MarketView, Trade
 from orderbook.cli.watch.screen import MarketScreen, can_draw, keep_drawn
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import Unreachable
-from orderbook.client.feed import Feed
+from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
 from raftgroup.sessions.errors import GroupError

@@ -19,7 +19,7 @@ from rich.table import Table
 from rich.text import Text
 
 from orderbook.book import Side
-from orderbook.cli.tables import printable, time_of
+from orderbook.cli.framework.tables import printable, time_of
 from orderbook.cli.watch.group_view import GroupView, Leadership
 from orderbook.cli.watch.market_view import Level, MarketView
 

@@ -26,19 +26,19 @@ from pydantic import ValidationError
 from orderbook.book import OrderBook
 from orderbook.protocol.fields import NoParameters, Parameters
 from orderbook.server.api import openapi
-from orderbook.server.api.access import Access, OpenAccess, TokenAccess
-from orderbook.server.api.archive import marked_on_standby
-from orderbook.server.api.calls import Call, NodeParts, Route
-from orderbook.server.api.errors import ApiError, error_response, invalid, invalid_by
-from orderbook.server.api.feeds import add_stream_routes
-from orderbook.server.api.history_link import HistoryLink
-from orderbook.server.api.json_input import parser
-from orderbook.server.api.order_stream import ORDER_STREAM_STATISTICS, order_stream
-from orderbook.server.api.permissions import require
-from orderbook.server.api.request_turns import RequestTurns
-from orderbook.server.api.routes import ROUTES
+from orderbook.server.api.http.access import Access, OpenAccess, TokenAccess
+from orderbook.server.api.http.calls import Call, NodeParts, Route
+from orderbook.server.api.http.errors import ApiError, error_response, invalid, invalid_by
+from orderbook.server.api.http.history_link import HistoryLink
+from orderbook.server.api.http.json_input import parser
+from orderbook.server.api.http.permissions import require
+from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.routes.archive import marked_on_standby
+from orderbook.server.api.routes.table import ROUTES
+from orderbook.server.api.streams.feeds import add_stream_routes
+from orderbook.server.api.streams.order_stream import ORDER_STREAM_STATISTICS, order_stream
+from orderbook.server.api.streams.websockets import MAX_QUEUED_BYTES, ClientSockets
 from orderbook.server.api.web_page import add_page_routes
-from orderbook.server.api.websockets import MAX_QUEUED_BYTES, ClientSockets
 from orderbook.server.credentials import NOTHING_LOADED, CredentialReport
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.orders.entry import OrderStreamStatistics

@@ -18,10 +18,11 @@ from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.protocol.fields import Parameters
 from orderbook.protocol.patterns import END
 from orderbook.protocol.responses import ErrorResponse, StreamErrorResponse
-from orderbook.server.api import feed_messages, meanings, order_stream_json
-from orderbook.server.api.calls import INDEX_HEADER, REPLAYED_HEADER, Route
-from orderbook.server.api.json_input import Input, is_pydantic
-from orderbook.server.api.permissions import either
+from orderbook.server.api import meanings
+from orderbook.server.api.http.calls import INDEX_HEADER, REPLAYED_HEADER, Route
+from orderbook.server.api.http.json_input import Input, is_pydantic
+from orderbook.server.api.http.permissions import either
+from orderbook.server.api.streams import feed_messages, order_stream_json
 
 Document = dict[str, Any]
 

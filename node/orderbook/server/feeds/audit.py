@@ -16,9 +16,9 @@ from typing import Any
 from orderbook.book import EventKind, to_json
 from orderbook.protocol.feed_frames import Audited
 from raftgroup.archive.target import time_text
-from raftgroup.groups.archive_state import ArchiveState, Left, decode_record
-from raftgroup.groups.archive_state import Change as ArchiveChange
-from raftgroup.groups.state import Applied, ReplicatedState, Sender
+from raftgroup.groups.state.archive_state import ArchiveState, Left, decode_record
+from raftgroup.groups.state.archive_state import Change as ArchiveChange
+from raftgroup.groups.state.replicated import Applied, ReplicatedState, Sender
 from raftgroup.packing import unpack
 from raftgroup.raft import Entry, EntryKind, decode_configuration
 from raftgroup.roles import Role

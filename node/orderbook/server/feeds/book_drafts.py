@@ -13,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from orderbook.book.queries import PACKED_LEVEL, PackedLevels
+from orderbook.book.reads.queries import PACKED_LEVEL, PackedLevels
 from orderbook.protocol.feed_frames import FeedFrameKind, encode_feed_frame
 from orderbook.protocol.market_data import EventSequence
 from orderbook.server.feeds.packets import Packet, PacketCache

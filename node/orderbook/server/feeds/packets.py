@@ -12,7 +12,7 @@ from typing import Protocol
 
 from sortedcontainers import SortedList
 
-from orderbook.book.raw_events import public
+from orderbook.book.messages.raw_events import public
 from orderbook.protocol.feed_frames import AUDITED
 from orderbook.protocol.market_data import EventSequence
 from orderbook.server.feeds.audit import audited

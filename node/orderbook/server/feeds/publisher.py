@@ -27,7 +27,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from orderbook.book import Pairs
-from orderbook.book.constants import FILL
+from orderbook.book.messages.constants import FILL
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, encode_feed_frame
 from orderbook.server.feeds.audit import Change, GroupChanges, member_changes
 from orderbook.server.feeds.book_drafts import BookDrafts, ChangesDraft, SnapshotDraft
@@ -35,8 +35,8 @@ from orderbook.server.feeds.packets import Packet, PacketCache, SubscriberConnec
 from orderbook.server.feeds.recent_events import EVENT_BYTES, RecentEvents
 from orderbook.server.feeds.view import ViewKey
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica import Phase
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.replica.replica import Phase
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.raft import Entry
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime, Timer

@@ -23,10 +23,10 @@ from typing import NamedTuple
 
 from msgspec import Raw
 
-from orderbook.book.constants import FILL
-from orderbook.book.levels import level_changes
-from orderbook.book.raw_events import LAYOUTS, public, traders_of
-from orderbook.book.visibility import private
+from orderbook.book.messages.constants import FILL
+from orderbook.book.messages.levels import level_changes
+from orderbook.book.messages.raw_events import LAYOUTS, public, traders_of
+from orderbook.book.reads.visibility import private
 from orderbook.protocol.feed_frames import FeedKind, encode_event, encode_events_frame
 from orderbook.protocol.market_data import EventSequence
 from orderbook.server.feeds.recent_events import AppliedEvents

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from prometheus_client.core import Metric
 
 from orderbook.book import RejectReason
-from orderbook.book.queries import SideStatistics, Statistics
+from orderbook.book.reads.queries import SideStatistics, Statistics
 from orderbook.server.metrics.families import Family, Row
 
 OUTCOMES = ("accepted", "filled", "cancelled", "expired", "amended", "rejected")

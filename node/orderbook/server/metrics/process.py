@@ -9,7 +9,7 @@ from prometheus_client.core import Metric
 
 from orderbook.book import FORM
 from orderbook.installation import program_version
-from orderbook.server.api.access import TokenAccess
+from orderbook.server.api.http.access import TokenAccess
 from orderbook.server.health import NodeHealth
 from orderbook.server.metrics.families import Family
 

@@ -27,7 +27,7 @@ from orderbook.protocol.order_frames import Batch, Close, KeepAlive, MalformedRe
 from orderbook.server.connection import ClientConnection
 from orderbook.server.orders.mailbox_readers import PAGE_BYTES, MailboxReaders
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.state import ReplicatedState
+from raftgroup.groups.state.replicated import ReplicatedState
 from raftgroup.roles import READ_ONLY, Role
 from raftgroup.sessions.envelope import JOINED_BODY_BYTES, EntryType, Request
 from raftgroup.sessions.errors import GroupError, Unavailable

@@ -11,10 +11,10 @@ from itertools import accumulate
 from typing import cast
 
 from orderbook.book import OrderBook
-from orderbook.book.mailboxes import Key, PackedItems
+from orderbook.book.state.mailboxes import Key, PackedItems
 from orderbook.protocol.order_frames import DoneReply, ItemsReply, Read, RejectedReply, Reply, UnavailableReply
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.sessions.state import Outcome
 
 ITEMS = 200  # of a reply; a gateway needs a few milliseconds for them, in which its other sessions wait

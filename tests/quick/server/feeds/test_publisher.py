@@ -8,7 +8,7 @@ from orderbook.book import Side
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth
 from orderbook.server.feeds.publisher import FeedNotFound, FeedOptions
-from raftgroup.groups.replica import Phase
+from raftgroup.groups.replica.replica import Phase
 from raftgroup.roles import Role
 from raftgroup.sessions.errors import Unavailable
 from support.groups.counter_machine import Counter

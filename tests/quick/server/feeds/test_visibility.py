@@ -10,9 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from orderbook.book import CancelAll, CancelOrder, Configure, HaltPair, ResumePair, Side
-from orderbook.book import constants as c
-from orderbook.book.raw_events import public, traders_of
-from orderbook.book.visibility import MOST_NAMED, private, visible
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.raw_events import public, traders_of
+from orderbook.book.reads.visibility import MOST_NAMED, private, visible
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth
 from orderbook.server.feeds.packets import PART_EVENTS

@@ -19,9 +19,9 @@ from raftgroup.archive.objects import INCARNATION, LogName, branch_name, encode
 from raftgroup.archive.source import Start
 from raftgroup.archive.target import END
 from raftgroup.groups import administration
-from raftgroup.groups.archive_state import Branch, Promotion
+from raftgroup.groups.lifecycle.recovery import RecoveryRefused
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.recovery import RecoveryRefused
+from raftgroup.groups.state.archive_state import Branch, Promotion
 from raftgroup.raft import Member, MembershipRejected
 from raftgroup.sessions.errors import GroupError
 from support.simulation.money.sites import Machine, Site, Source

@@ -31,9 +31,9 @@ from orderbook.book import (
     Side,
     Transferred,
 )
-from orderbook.book.raw_events import typed
+from orderbook.book.messages.raw_events import typed
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.state import Applied, ReplicatedState
+from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.state_machine import ApplyContext, RawEvent
 from support.simulation.laws import LawBroken
 from support.simulation.machine import RecordingMachine, Run

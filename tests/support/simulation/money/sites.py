@@ -15,8 +15,8 @@ from raftgroup.archive.objects import public_key_of
 from raftgroup.archive.reader import Archive
 from raftgroup.archive.source import ArchiveSource, Place, Start
 from raftgroup.archive.writer import Archiver
+from raftgroup.groups.lifecycle.lifecycle import GroupSetup
 from raftgroup.groups.member import GroupMember
-from raftgroup.groups.membership import GroupSetup
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.faults.bucket import FaultyBucket
 from support.faults.network import FaultyNetwork

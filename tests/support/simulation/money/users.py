@@ -14,7 +14,7 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from orderbook import ApiRejected, CommandRejected, Transfer, Withdrawal, book
-from orderbook.book.constants import DAY_MS
+from orderbook.book.messages.constants import DAY_MS
 from orderbook.protocol.payable import is_payable
 from raftgroup.groups.batches import by_command
 from raftgroup.groups.member import GroupMember

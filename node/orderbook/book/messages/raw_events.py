@@ -1,0 +1,176 @@
+"""Events as the book writes and sends them, and their conversion to the classes of ``events`` and to JSON.
+
+A raw event is the tuple ``(kind, offset, *fields)``. Its fields are those of its class, in the same order, with codes
+for enums and 0 for None. Fields with a default may be missing at the end. The sequence is not stored in the event.
+
+``offset`` is the position in the batch of the command that caused the event. It is -1 for events without a command:
+expiries at the start of a batch, cancellations for a closed session, and the events of a tick.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import fields
+from typing import Any, Final, get_args, get_origin, get_type_hints
+
+from orderbook.book.messages import constants as c
+from orderbook.book.messages.enums import CancelReason, CodedEnum, by_code
+from orderbook.book.messages.events import Accepted, BaseEvent, Event, Fill
+from raftgroup.state_machine import RawEvent
+
+KIND: Final = 0
+OFFSET: Final = 1
+FIRST_FIELD: Final = 2
+# Fields that count units of an asset. JSON has them as strings of digits, because they can exceed 2^53.
+AMOUNT_FIELDS = frozenset(("value", "fee", "last_fee", "funds", "amount", "free", "held", "max_value", "min_value"))
+# The reasons for the cancellation of an order that was not resting, and so was in no price level.
+NOT_RESTING_REASONS = frozenset(reason.code for reason in CancelReason if reason.code >= c.IOC_REMAINDER)
+
+Converter = Callable[[Any], Any]
+
+
+class Layout:
+    """The fields of one kind of event, with their converters. Finding these for each event would be slow."""
+
+    def __init__(self, event_class: type[BaseEvent]) -> None:
+        hints = get_type_hints(event_class)
+        self.event_class: Any = event_class
+        self.name = event_class.kind.name.lower()
+        self.types = {field.name: hints[field.name] for field in fields(event_class) if not field.kw_only}
+        self.positions = {name: position for position, name in enumerate(self.types, FIRST_FIELD)}
+        self.to_json = [(name, _json_converter(name, hint)) for name, hint in self.types.items()]
+        self.from_json = [(name, read) for name, hint in self.types.items() if (read := _json_reader(name, hint))]
+        converters = enumerate(map(_typed_converter, self.types.values()))
+        self.to_typed = [(index, convert) for index, convert in converters if convert is not None]
+
+
+def enum_in(hint: Any) -> type[CodedEnum] | None:
+    """Return the enum in an annotation such as ``Side`` or ``CancelReason | None``, or None."""
+    options = get_args(hint) or (hint,)
+    return next((option for option in options if isinstance(option, type) and issubclass(option, CodedEnum)), None)
+
+
+def _typed_converter(hint: Any) -> Converter | None:
+    if enum := enum_in(hint):
+        return {0: None, **by_code(enum)}.__getitem__
+    return (lambda value: value or None) if type(None) in get_args(hint) else None
+
+
+def _json_converter(name: str, hint: Any) -> Converter | None:
+    if enum := enum_in(hint):
+        return {0: None, **{member.code: member.value for member in enum}}.__getitem__
+    return str if name in AMOUNT_FIELDS else _typed_converter(hint)
+
+
+def _json_reader(name: str, hint: Any) -> Converter | None:
+    if enum := enum_in(hint):
+        return lambda value: None if value is None else enum.parse(value, name)
+    return int if name in AMOUNT_FIELDS else None
+
+
+_CLASSES = [get_origin(member) or member for member in get_args(Event)]
+LAYOUTS: dict[int, Layout] = {int(event_class.kind): Layout(event_class) for event_class in _CLASSES}
+_BY_NAME = {layout.name: layout for layout in LAYOUTS.values()}
+
+
+def position_of(event_class: type[BaseEvent], field: str) -> int:
+    """Return the index of a field in the raw events of this class."""
+    return LAYOUTS[event_class.kind].positions[field]
+
+
+def typed(raw: RawEvent, sequence: tuple[int, int]) -> Event[int]:
+    """Convert a raw event to the class of its kind."""
+    layout, values = LAYOUTS[raw[KIND]], [*raw[FIRST_FIELD:]]
+    count = len(values)
+    for index, convert in layout.to_typed:
+        if index < count:
+            values[index] = convert(values[index])
+    event: Event[int] = layout.event_class(*values, sequence=sequence)
+    return event
+
+
+def to_json(raw: RawEvent, *, line: int | None = None, sequence: tuple[int, int] | None = None) -> dict[str, Any]:
+    """Convert a raw event to a JSON object, with names instead of codes."""
+    layout = LAYOUTS[raw[KIND]]
+    document: dict[str, Any] = {"event": layout.name}
+    if line is not None:
+        document["line"] = line
+    if sequence is not None:
+        document["sequence"] = list(sequence)
+    for (field, convert), value in zip(layout.to_json, raw[FIRST_FIELD:], strict=False):
+        document[field] = value if convert is None else convert(value)
+    return document
+
+
+def from_json(document: Mapping[str, Any]) -> Event[int]:
+    """Convert the result of ``to_json``, which must have a sequence, to an event. Unknown keys are ignored.
+
+    Raises ValueError if the kind or the value of an enum is unknown, or if a field is missing.
+    """
+    layout = _BY_NAME.get(document.get("event", ""))
+    if layout is None:
+        raise ValueError(f"event must be one of {', '.join(_BY_NAME)}, not {document.get('event')!r}")
+    values = {name: document[name] for name in layout.types if name in document}
+    for name, read in layout.from_json:
+        if name in values:
+            values[name] = read(values[name])
+    if "sequence" in document:
+        values["sequence"] = tuple(document["sequence"])
+    try:
+        event: Event[int] = layout.event_class(**values)
+    except TypeError as error:
+        raise ValueError(f"incomplete event {layout.name}: {error}") from error
+    return event
+
+
+# --- visibility -------------------------------------------------------------------------------------------------------
+
+BID_TRADER: Final = position_of(Fill, "bid_trader")
+ASK_TRADER: Final = position_of(Fill, "ask_trader")
+_TRADER = {kind: layout.positions["trader"] for kind, layout in LAYOUTS.items() if "trader" in layout.positions}
+_ACCEPTED_TERMS = position_of(Accepted, "expires")  # the fields from here on are private
+_PRIVATE = {
+    c.REJECTED, c.CANCELLED_ALL, c.REPORT, c.TIMER_SET, c.SUSPENDED, c.REINSTATED, c.TRANSFERRED, c.TRANSFER_REPEATED,
+}  # fmt: skip
+
+
+def traders_of(event: RawEvent) -> tuple[str, ...]:
+    """Return the traders that own an event. The result is empty for events that concern all traders."""
+    kind = event[KIND]
+    if kind == c.FILL:
+        buyer, seller = event[BID_TRADER], event[ASK_TRADER]
+        return (buyer,) if buyer == seller else (buyer, seller)
+    position = _TRADER.get(kind)
+    return () if position is None or not event[position] else (event[position],)
+
+
+def public(event: RawEvent) -> RawEvent | None:
+    """Return what an event says about the displayed book or the venue, or None.
+
+    The result must be the same for a plain order, an iceberg and a linked order. So it has no names, no offset, no
+    total quantity after the acceptance, and no reason for a removal other than a halt.
+    """
+    kind = event[KIND]
+    if kind == c.ACCEPTED:  # only the fills of an order that never rests are public
+        _, _, id, pair, side, price, quantity, resting, _, type, time_in_force = event[:_ACCEPTED_TERMS]
+        return (kind, 0, id, pair, side, price, quantity, resting, "", type, time_in_force) if resting else None
+    if kind == c.FILL:
+        return (kind, 0, *event[FIRST_FIELD:BID_TRADER], "", "", *event[ASK_TRADER + 1 :])
+    if kind == c.CANCELLED:
+        _, _, id, pair, side, price, quantity, open, _, reason = event
+        if reason in NOT_RESTING_REASONS or quantity == 0:
+            return None
+        reason = reason if reason == c.TRADING_HALTED else c.REQUESTED
+        return (kind, 0, id, pair, side, price, quantity, open, "", reason)
+    if kind == c.EXPIRED:
+        _, _, id, pair, side, price, quantity, _ = event
+        return (c.CANCELLED, 0, id, pair, side, price, quantity, 0, "", c.REQUESTED)
+    if kind == c.AMENDED:
+        _, _, id, pair, side, price, _, open, resting, _, old_price, _, old_open, kept_place = event
+        if kept_place and open == old_open:
+            return None
+        return (kind, 0, id, pair, side, price, open, open, resting, "", old_price, old_open, old_open, kept_place)
+    if kind == c.CONTINUED:
+        _, _, id, pair, side, price, _, open, resting, _ = event
+        return (kind, 0, id, pair, side, price, open, open, resting, "") if resting else None
+    return None if kind in _PRIVATE or traders_of(event) else event

@@ -1,0 +1,164 @@
+"""Commands of admins that enable, open and close accounts, and define assets. Repeating them changes nothing."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from mypy_extensions import i64
+
+from orderbook.book.messages import command_fields as at
+from orderbook.book.messages import constants as c
+from orderbook.book.rules.accounts import open_account
+from orderbook.book.state.book import Book
+from orderbook.book.state.command_reader import NO, YES, CommandReader
+from orderbook.book.state.ledger import Asset
+from orderbook.book.state.pairs import Pair
+
+_ASSET_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,31}")  # . and .. would vanish from a URL path
+
+
+def is_asset_name(text: str) -> bool:
+    return _ASSET_NAME.fullmatch(text) is not None
+
+
+def symbol_of(name: str) -> str:
+    """Return the name of a pair or an asset in APIs that ignore case and have no slash, such as ``ETHUSDC``."""
+    return name.replace("/", "").upper()
+
+
+def collision(name: str, others: Iterable[str]) -> str:
+    """Describe the first of the other names that has the same symbol. Return an empty text if there is none."""
+    symbol = symbol_of(name)
+    for other in others:
+        if other != name and symbol_of(other) == symbol:
+            return f"{name} and {other} would both be {symbol} to some clients"
+    return ""
+
+
+def asset_collision(book: Book, names: list[str]) -> str:
+    """Like ``collision``, for assets. Those without supply that only freed pairs have used do not count."""
+    assets = book.ledger.assets
+    unused = {name for pair in book.pairs.values() if pair.is_freed() for name in pair.name.split("/")}
+    if unused:
+        unused -= {name for pair in book.pairs.values() if not pair.is_freed() for name in pair.name.split("/")}
+    taken = [name for name, asset in assets.items() if asset.supply or name not in unused]
+    for name in names:
+        problem = "" if name in assets and name not in unused else collision(name, taken + names)
+        if problem:
+            return problem
+    return ""
+
+
+def supply_limit(asset: str, decimals: int) -> str:
+    """Describe the largest supply of an asset in its own unit."""
+    largest = _in_words(c.MAX_AMOUNT, asset, decimals)
+    return f"with {decimals} decimals, all accounts together can have at most {largest}"
+
+
+def lack_of_funds(book: Book, trader: str, asset: Asset, verb: str, needed: int, free: int) -> i64:
+    """Reject a command with a message such as "bob needs 12.5 USDC and has 3 USDC free". ``verb`` is "needs" there.
+
+    The message shows a balance. This is safe because a rejection belongs to this trader, or to an admin or a wallet.
+    """
+    need, have = _in_words(needed, asset.name, asset.decimals), _in_words(free, asset.name, asset.decimals)
+    return book.explain(c.INSUFFICIENT_FUNDS, f"{trader} {verb} {need} and has {have} free")
+
+
+def _in_words(units: int, asset: str, decimals: int) -> str:
+    whole, fraction = divmod(units, 10**decimals)
+    return f"{whole}.{str(fraction).zfill(decimals).rstrip('0')} {asset}" if fraction else f"{whole} {asset}"
+
+
+def enable_accounts(book: Book, command: CommandReader) -> i64:
+    if not command.ends_at(at.OPERATION):
+        return c.MALFORMED
+    if book.pairs and not book.has_accounts:
+        return c.ACCOUNTS_FIXED
+    book.events.write(c.ACCOUNTS_ENABLED, not book.has_accounts)
+    book.has_accounts = True
+    return c.OK
+
+
+def open_or_close_account(book: Book, command: CommandReader, opens: bool) -> i64:
+    if not command.ends_at(at.ACCOUNT_TRADER):
+        return c.MALFORMED
+    if not book.has_accounts:
+        return c.NO_ACCOUNTS
+    name = command.name(at.ACCOUNT_TRADER)
+    if name is None or not name.is_valid_trader:
+        return c.INVALID_TRADER
+    trader = book.trader_of(name)
+    is_new = trader.has_account != opens
+    if is_new and opens:
+        if book.size >= book.room:
+            return c.BOOK_FULL
+        open_account(book, trader)
+    elif is_new:
+        if trader.count_assets() or trader.open_orders:
+            return book.explain(c.ACCOUNT_NOT_EMPTY, "first cancel its orders, and move or withdraw its balances")
+        trader.has_account = False
+        book.touch(trader)
+        book.forget_idle(trader)
+    book.events.write(c.ACCOUNT_OPENED if opens else c.ACCOUNT_CLOSED, trader.name, is_new)
+    return c.OK
+
+
+def define_asset(book: Book, command: CommandReader) -> i64:
+    small_supply = command.field_or(at.ASSET_SMALL_SUPPLY, NO)
+    if not command.ends_between(at.ASSET_NAME, at.ASSET_SMALL_SUPPLY) or small_supply not in (NO, YES):
+        return c.MALFORMED
+    if not book.has_accounts:
+        return c.NO_ACCOUNTS
+    name = command.text(at.ASSET_NAME)
+    decimals = command.field_or(at.ASSET_DECIMALS, c.DEFAULT_DECIMALS)
+    if name is None or not is_asset_name(name) or not 0 <= decimals <= c.MAX_DECIMALS:
+        return c.INVALID_ASSET
+    known = book.ledger.assets.get(name)
+    if known is not None and known.decimals != decimals:
+        return book.explain(c.ASSET_EXISTS, f"{name} has {known.decimals} decimals, which cannot change")
+    problem = asset_collision(book, [name]) if known is None else ""
+    if problem:
+        return book.explain(c.NAME_COLLIDES, problem)
+    if known is None and len(book.ledger.assets) >= c.MAX_ASSETS:
+        return c.TOO_MANY_ASSETS
+    if known is None and decimals > c.MAX_UNCONFIRMED_DECIMALS and small_supply == NO:
+        advice = f"use at most {c.MAX_UNCONFIRMED_DECIMALS} decimals, or confirm with small_supply"
+        return book.explain(c.SMALL_SUPPLY_UNCONFIRMED, f"{supply_limit(name, decimals)}; {advice}")
+    book.ledger.define(name, decimals)
+    book.events.write(c.ASSET_DEFINED, name, decimals, known is None)
+    return c.OK
+
+
+def connect_assets(book: Book, pair: Pair) -> i64:
+    """Give a new pair its assets and units, and define unknown assets. Return OK, or the reason against the pair."""
+    assets = book.ledger.assets
+    base, quote = pair.name.split("/")
+    if len(assets) + (base not in assets) + (quote not in assets) > c.MAX_ASSETS:
+        return c.TOO_MANY_ASSETS
+    units: list[int] = []
+    for name, factors in ((base, [pair.lot]), (quote, [pair.tick, pair.lot])):
+        digits, needed = _multiply(factors)
+        decimals = int(assets[name].decimals) if name in assets else c.DEFAULT_DECIMALS
+        if decimals < needed:
+            return book.explain(c.TOO_FEW_DECIMALS, f"{name} has {decimals} decimals, but the pair needs {needed}")
+        units.append(digits * 10 ** (decimals - needed))
+    if max(units) > c.MAX_AMOUNT:
+        return book.explain(c.INVALID_INCREMENT, f"a lot, and a tick times a lot, can be at most {c.MAX_AMOUNT} units")
+    pair.base_units, pair.quote_units = units
+    pair.asks.gives = book.ledger.define(base, c.DEFAULT_DECIMALS).place
+    pair.bids.gives = book.ledger.define(quote, c.DEFAULT_DECIMALS).place
+    return c.OK
+
+
+def _multiply(decimals: list[str]) -> tuple[int, int]:
+    """Return the exact product as its digits and its number of decimal places, for example (25, 3) for 0.025."""
+    digits, places = 1, 0
+    for text in decimals:
+        whole, _, fraction = text.partition(".")
+        digits *= int(whole + fraction)
+        places += len(fraction)
+    while places > 0 and digits % 10 == 0:
+        digits, places = digits // 10, places - 1
+    return digits, places

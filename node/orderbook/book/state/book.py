@@ -1,0 +1,589 @@
+"""The state of the engine, and the operations that change it.
+
+Every order enters through ``add`` and leaves through ``remove``, and ``rehash`` follows each change of its quantity.
+This keeps the index, levels, traders, sessions, expiries and the state hash consistent.
+
+Every order has an arrival number. An order that loses its priority is removed and added with a new number. A snapshot
+lists the orders by arrival, so a restore rebuilds all queues by adding them in that order.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Sequence
+from heapq import heappop, heappush
+from typing import Any, Final, final
+
+from mypy_extensions import i64
+from sortedcontainers import SortedList
+
+from orderbook.book.messages import constants as c
+from orderbook.book.state.amounts import exceeds_share, is_little
+from orderbook.book.state.command_reader import CommandReader, Name
+from orderbook.book.state.directory import Directory
+from orderbook.book.state.event_writer import EventWriter
+from orderbook.book.state.ledger import Ledger
+from orderbook.book.state.mailboxes import MailboxTable
+from orderbook.book.state.order_index import OrderIndex
+from orderbook.book.state.order_table import OrderTable
+from orderbook.book.state.orders import Details, Level, LiveOrder, Session, Trader
+from orderbook.book.state.pairs import Pair
+from orderbook.book.state.pending_cancels import PendingCancels
+from orderbook.book.state.reservations import Reservations
+from orderbook.book.state.restrictions import Revocations, Suspensions
+from orderbook.book.state.state_hash import HASH_MASK, mix_integers
+from orderbook.book.state.timers import Timers
+
+_MANY_DIRTY: Final = 4096
+
+
+@final
+class Book:
+    """The replicated state, followed by the context of the batch that is being applied."""
+
+    __slots__ = (
+        "arrivals", "awaits_resume", "base", "busy", "commands", "directory", "dirty", "duplicate", "duplicate_id",
+        "elapsed", "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
+        "has_mailboxes", "has_run_batch", "index", "is_halted", "keepers", "ledger", "mailboxes", "matches_left",
+        "matches_limit", "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash",
+        "overdue", "pairs", "pending", "places", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved",
+        "revocations", "role", "room", "search_steps_left", "session", "sessions", "size", "suspensions", "table",
+        "takers", "timers", "trade_floor", "traders", "traders_hash", "unfinished", "windows",
+    )  # fmt: skip
+
+    def __init__(self) -> None:
+        self.pairs: Final[dict[str, Pair]] = {}
+        self.places: Final[list[Pair]] = []  # also the replaced pairs, because kept orders refer to them
+        self.orders: Final = OrderIndex()
+        self.traders: Final[dict[str, Trader]] = {}
+        self.directory: Final = Directory()
+        self.sessions: dict[i64, Session] = {}
+        # (expiry, arrival, order). A heap would keep removed orders, and dropping many of them at once is slow.
+        self.expiries: Final[Any] = SortedList()
+        self.pending: Final = PendingCancels()
+        self.unfinished: Final[dict[str, LiveOrder]] = {}  # by pair: the order that continues in the next entries
+        self.busy: Final[dict[str, Pair]] = {}  # pairs with an unfinished order or triggered stops, in turn
+        self.has_accounts = False
+        self.ledger: Final = Ledger()
+        self.timers: Final = Timers()
+        self.suspensions: Final = Suspensions()
+        self.revocations: Final = Revocations()
+        self.mailboxes: Final = MailboxTable()
+        self.has_mailboxes = False  # their code is not compiled, so a book without any does not call it
+        self.finished: i64 = 0  # kept orders of all traders; see ``finished``
+        self.finished_kept: i64 = c.DEFAULT_FINISHED_KEPT
+        self.finished_hash: i64 = 0  # of all orders that ever finished, including dropped ones
+        self.table: Final = OrderTable()
+        self.keepers: Final[deque[Trader]] = deque()  # the traders with kept orders, in the turn to lose one
+        self.reserved: Final = Reservations()
+        self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
+        self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
+        self.arrivals: i64 = 0
+        self.next_id: i64 = c.FIRST_ASSIGNED_ID
+        self.trade_floor: i64 = 0  # trades since the last takeover have greater ids
+        self.is_halted = False
+        self.awaits_resume = False
+        self.max_open_orders: i64 = 0  # default limits of a trader; 0 means unlimited
+        self.rate_commands: i64 = 0
+        self.rate_window_ms: i64 = 1000
+        self.max_stops: i64 = 0
+        self.orders_hash: i64 = 0
+        self.traders_hash: i64 = 0
+        self.dirty: list[Trader] = []  # changed since ``traders_hash`` was updated
+        self.rejected = [0] * (c.LAST_REASON + 1)  # commands rejected, by reason; for metrics
+        # The batch that is being applied
+        self.commands: Final = CommandReader()
+        self.events: Final = EventWriter()
+        self.fee_account: Final = self.commands.intern(c.FEE_ACCOUNT)
+        self.now: i64 = 0  # log time
+        self.elapsed: i64 = 0  # elapsed time
+        self.index: i64 = -1
+        self.base: i64 = 0  # ordinal of the first event of this call within its entry
+        self.has_run_batch = False  # in this entry
+        self.takers: list[Trader] = []  # one for each match since ``count_matches``
+        self.principal = self.commands.intern("")
+        self.role: i64 = 0
+        self.session: Session | None = None
+        self.room: i64 = 0  # new resting orders are rejected when ``size`` reaches this
+        self.overdue = False  # some resting orders are due or have a pending cancel
+        self.search_steps_left: i64 = c.SEARCH_STEPS_PER_BATCH
+        self.matches_limit: i64 = c.MATCHES_PER_BATCH
+        self.matches_left: i64 = c.MATCHES_PER_BATCH
+        self.message = ""  # for the rejection of the current command
+        self.duplicate: LiveOrder | None = None  # the order with the repeated client order id, if open or kept
+        self.duplicate_id: i64 = 0  # the id of that order, also if it is only reserved
+
+    def begin(self, index: i64, now_ms: i64, elapsed_ms: i64, room: i64) -> None:
+        """Start a call of the state machine. Events are numbered through all calls for the same entry."""
+        if index != self.index:
+            self.index = index
+            self.base = 0
+            self.has_run_batch = False
+            self.renew_budgets()
+        self.now = now_ms
+        self.elapsed = elapsed_ms
+        self.room = room
+
+    def renew_budgets(self) -> None:
+        self.search_steps_left = c.SEARCH_STEPS_PER_BATCH
+        self.matches_left = self.matches_limit
+        self.pending.left = self.pending.limit
+
+    def act_for(self, principal: str, role: i64, session: i64) -> None:
+        """Set the sender of the following commands."""
+        self.principal = self.commands.intern(principal)
+        self.role = role
+        self.session = self.session_for(session)
+
+    def explain(self, reason: i64, message: str) -> i64:
+        """Store a message for the rejection of the current command, and return its reason."""
+        self.message = message
+        return reason
+
+    def end(self) -> Sequence[tuple[Any, ...]]:
+        """Finish a call of the state machine, and return its events."""
+        self.base += self.events.count
+        return self.events.take()
+
+    def state_hash(self) -> int:
+        """Return the hash of the replicated state, 1 .. 2^62 - 1."""
+        self._settle_all()
+        settings: list[int] = [self.max_open_orders, self.rate_commands, self.rate_window_ms]
+        counters: list[int] = [
+            self.arrivals,
+            self.next_id,
+            self.trade_floor,
+            int(self.is_halted),
+            int(self.awaits_resume),
+        ]
+        settings += [int(self.has_accounts), self.max_stops, self.finished_kept]
+        counters += [self.finished, self.finished_hash, self.reserved.checksum, self.ledger.mixed()]
+        counters += [self.suspensions.checksum, self.revocations.checksum, self.revocations.horizon]
+        counters += [pair.place for pair in self.busy.values()]
+        total = (self.orders_hash + self.traders_hash) & HASH_MASK
+        total = (total + mix_integers(settings + counters)) & HASH_MASK
+        for pair in self.places:
+            total = (total + pair.mixed()) & HASH_MASK
+        for order in self.unfinished.values():
+            total = (total + mix_integers([order.number, order.kind, order.time_in_force])) & HASH_MASK
+        total = (total + self.pending.mixed()) & HASH_MASK
+        if self.has_mailboxes:
+            total = (total + self.mailboxes.mixed()) & HASH_MASK
+        return total or 1
+
+    def pair_of(self, name: Name) -> Pair | None:
+        pair = name.pair
+        if pair is None or pair.is_delisted:  # others are never replaced
+            pair = name.pair = self.pairs.get(name.text)
+        return pair
+
+    def add_pair(self, pair: Pair) -> None:
+        """Add a pair. It may replace a freed one of its name."""
+        self.pairs.pop(pair.name, None)
+        self.pairs[pair.name] = pair
+        self.places.append(pair)
+
+    def is_busy(self, pair: Pair) -> bool:
+        return bool(self.busy) and pair.name in self.busy
+
+    # Takeovers
+
+    def counters(self) -> tuple[int, int]:
+        """Return the highest order id and the highest trade id that were assigned or skipped."""
+        last_trade_id = self.trade_floor
+        for pair in self.pairs.values():
+            last_trade_id = max(last_trade_id, pair.last_trade_id)
+        return self.next_id - 1, last_trade_id
+
+    def recovery(self) -> i64:
+        """Return a number that is 0 at first, and greater after each takeover than in all predecessors."""
+        return self.trade_floor // c.IDS_PER_INCARNATION
+
+    def take_over(self, known: Sequence[int], predecessors: int) -> None:
+        """Skip all ids that the predecessors may have assigned after the ``known`` counters, and await a resume."""
+        skipped = predecessors * c.IDS_PER_INCARNATION
+        own_order_id, own_trade_id = self.counters()
+        known_order_id, known_trade_id = known or (0, 0)
+        self.next_id = max(own_order_id, known_order_id) + skipped + 1
+        self.trade_floor = max(own_trade_id, known_trade_id) + skipped
+        for pair in self.pairs.values():
+            pair.last_trade_id = self.trade_floor
+        self.awaits_resume = self.has_accounts
+        self.events.write(c.TAKEN_OVER, predecessors, self.next_id, self.trade_floor + 1, self.awaits_resume)
+
+    # Orders
+
+    def assign_id(self, order: LiveOrder) -> None:
+        """Give an order an id, unless its client has chosen one."""
+        while order.number == 0:
+            if self.orders.get(self.next_id) is None:  # clients may choose the ids after LAST_ASSIGNED_ID
+                order.number = self.next_id
+            self.next_id += 1
+
+    def details_of(self, order: LiveOrder) -> Details:
+        """Return the details of an order. Add them if it has none."""
+        details = order.details
+        if details is None:
+            details = order.details = Details()
+            if order.is_stored:
+                self.size += c.DETAILS_BYTES
+                order.trader.detailed += 1
+        return details
+
+    def start_reports(self, order: LiveOrder) -> None:
+        """Give an order reports from its next change on, if its trader has a mailbox for them."""
+        if order.trader.has_mailbox:
+            self.details_of(order)
+
+    def add(self, order: LiveOrder, part: i64) -> None:
+        """Add an order to the end of its price level. An iceberg displays ``part`` lots, or if that is 0, as usual."""
+        self.arrivals += 1
+        order.arrival = self.arrivals
+        order.hide(part)
+        self.link(order, order.side.level_at(order.price))
+
+    def add_waiting(self, order: LiveOrder) -> None:
+        self.arrivals += 1
+        order.arrival = self.arrivals
+        self.link_waiting(order)
+
+    def link_waiting(self, order: LiveOrder) -> None:
+        order.side.pair.stops.add(order)
+        order.trader.stops += 1
+        self._store(order)
+
+    def add_unfinished(self, order: LiveOrder) -> None:
+        """Store an order that continues in the next entries. It gets a separate level outside of the book."""
+        self.arrivals += 1
+        order.arrival = self.arrivals
+        self.link_unfinished(order)
+
+    def link_unfinished(self, order: LiveOrder) -> None:
+        pair = order.side.pair
+        self.unfinished[pair.name] = order
+        self.busy[pair.name] = pair
+        self.link(order, Level(order.price))
+
+    def is_unfinished(self, order: LiveOrder) -> bool:
+        return bool(self.unfinished) and self.unfinished.get(order.side.pair.name) is order
+
+    def link(self, order: LiveOrder, level: Level) -> None:
+        """Put an order that has its arrival number into all lists and indexes."""
+        side = order.side
+        level.append(order)
+        if level.count == 1:
+            self.size += c.LEVEL_BYTES
+        side.open_orders += 1
+        side.grow(order.open)
+        self._store(order)
+
+    def _store(self, order: LiveOrder) -> None:
+        order.is_stored = True
+        self._count(order, 1)
+        trader = order.trader
+        self.register(trader)
+        trader.append(order)
+        session = order.session
+        if session is not None:
+            if session.first is None:
+                self.sessions[session.id] = session
+            session.append(order)
+        self.orders.add(order)
+        if order.expiry != c.NEVER:
+            self.expiries.add((order.expiry, order.arrival, order))
+            self.size += c.EXPIRY_BYTES
+        contribution = order.mixed()
+        order.contribution = contribution
+        self.orders_hash = (self.orders_hash + contribution) & HASH_MASK
+
+    def remove(self, order: LiveOrder) -> None:
+        """Remove an order from all lists and indexes. Its ``open`` stays unchanged."""
+        order.is_stored = False
+        self._count(order, -1)
+        level = order.level
+        if level is None:
+            order.side.pair.stops.remove(order)
+            order.trader.stops -= 1
+            self._update_busy(order.side.pair)
+        else:
+            self._leave_level(order, level)
+        if self.pending.traders:
+            self.pending.leaving(order)
+        trader = order.trader
+        trader.unlink(order)
+        if trader.open_orders == 0:
+            self.forget_idle(trader)
+        session = order.session
+        if session is not None:
+            session.unlink(order)
+            if session.first is None:
+                del self.sessions[session.id]
+        self.orders.drop(order)
+        self.orders_hash = (self.orders_hash - order.contribution) & HASH_MASK
+        if order.expiry != c.NEVER:
+            self.size -= c.EXPIRY_BYTES
+            self.expiries.remove((order.expiry, order.arrival, order))
+
+    def _leave_level(self, order: LiveOrder, level: Level) -> None:
+        level.unlink(order)
+        side = order.side
+        side.open_orders -= 1
+        side.grow(-order.open)
+        if level.count == 0:
+            self.size -= c.LEVEL_BYTES
+            if self.is_unfinished(order):
+                del self.unfinished[side.pair.name]
+                self._update_busy(side.pair)
+            else:
+                side.drop(level)
+
+    def _count(self, order: LiveOrder, change: i64) -> None:
+        self.size += change * c.ORDER_BYTES
+        details = order.details
+        if details is not None:
+            self.size += change * c.DETAILS_BYTES
+            order.trader.detailed += change
+
+    def _update_busy(self, pair: Pair) -> None:
+        if self.is_busy(pair) and pair.name not in self.unfinished and not pair.stops.has_triggered():
+            del self.busy[pair.name]
+
+    def reduce(self, order: LiveOrder, quantity: i64) -> None:
+        """Take a part of the open quantity from an order, hidden quantity first, without changing its priority.
+
+        A negative quantity adds to the hidden part of an iceberg.
+        """
+        order.quantity -= quantity
+        order.updated = self.now
+        details = order.details
+        if details is not None:
+            hidden = min(quantity, details.hidden)
+            details.hidden -= hidden
+            quantity -= hidden
+        order.open -= quantity
+        level = order.level
+        if level is not None:
+            level.total -= quantity
+            order.side.grow(-quantity)
+            self.rehash(order)
+
+    def rehash(self, order: LiveOrder) -> None:
+        """Update the state hash after the quantity of a resting order has changed."""
+        contribution = order.mixed()
+        self.orders_hash = (self.orders_hash - order.contribution + contribution) & HASH_MASK
+        order.contribution = contribution
+
+    def session_for(self, id: i64) -> Session | None:
+        if id == 0:
+            return None
+        session = self.sessions.get(id)
+        return Session(id) if session is None else session
+
+    def orders_of(self, name: str, pair: str | None, after: tuple[int, int] | None, limit: i64) -> list[LiveOrder]:
+        """Return the first ``limit`` orders of a trader in one or all pairs, sorted by arrival.
+
+        ``after`` is (id, arrival number) of an order. If it is given, only later orders are returned.
+        """
+        trader = self.traders.get(name)
+        order = None if trader is None else trader.first
+        if after is not None and trader is not None:
+            number, arrival = after
+            known = self.orders.get(number)
+            if known is not None and known.trader is trader and known.arrival == arrival:
+                order = known.trader_next
+            while order is not None and order.arrival <= arrival:
+                order = order.trader_next
+        found: list[LiveOrder] = []
+        while order is not None and len(found) < limit:
+            if pair is None or pair == order.side.pair.name:
+                found.append(order)
+            order = order.trader_next
+        return found
+
+    # Expiries
+
+    def next_deadline(self) -> int | None:
+        if self.pending.is_under_way() or self._can_continue_matching():
+            return self.now
+        return self.first_expiry()
+
+    def first_expiry(self) -> int | None:
+        if not self.expiries:
+            return None
+        expiry, _, _ = self.expiries[0]
+        return int(expiry)
+
+    def _can_continue_matching(self) -> bool:
+        if not self.busy or self.is_halted or self.awaits_resume:
+            return False
+        return any(not pair.is_halted for pair in self.busy.values())
+
+    def due(self) -> LiveOrder | None:
+        """Return the next order to expire, if one is due."""
+        if not self.expiries:
+            return None
+        order: LiveOrder
+        _, _, order = self.expiries[0]
+        return order if order.expiry <= self.now else None
+
+    # Traders
+
+    def trader_named(self, name: str) -> Trader:
+        """Return the trader with this name. If it is unknown, return a new one without registering it."""
+        trader = self.traders.get(name)
+        return Trader(name) if trader is None else trader
+
+    def trader_of(self, name: Name) -> Trader:
+        """Like ``trader_named``, but usually without a lookup. An idle trader is reused, since it equals a new one."""
+        trader = name.trader
+        if trader is None:
+            trader = name.trader = self.trader_named(name.text)
+        elif not trader.is_registered:
+            trader = name.trader = self.traders.get(name.text, trader)
+        return trader
+
+    def register(self, trader: Trader) -> None:
+        if not trader.is_registered:
+            trader.is_registered = True
+            self.size += c.TRADER_BYTES
+            self.traders[trader.name] = trader
+            self.directory.add(trader)
+
+    def note_mailboxes(self, name: str) -> None:
+        """Record that a trader has gained or lost a mailbox."""
+        trader = self.trader_named(name)
+        trader.has_mailbox, self.has_mailboxes = self.mailboxes.gets_reports(name), bool(self.mailboxes.by_key)
+        self.register(trader)
+        self.forget_idle(trader)
+
+    def set_timer(self, trader: Trader, deadline: i64) -> None:
+        self.timers.set(trader, deadline)
+        self.touch(trader)
+        self.forget_idle(trader)
+
+    def touch(self, trader: Trader) -> None:
+        """Record that a trader's balances, limits, timer or rate window changed. The hash is updated later."""
+        self.register(trader)
+        if not trader.is_dirty:
+            trader.is_dirty = True
+            self.dirty.append(trader)
+            if len(self.dirty) >= _MANY_DIRTY:
+                self._settle_all()
+
+    def forget_idle(self, trader: Trader) -> None:
+        if trader.is_registered and trader.is_idle():
+            trader.is_registered = False
+            self.size -= c.TRADER_BYTES
+            del self.traders[trader.name]
+            self.directory.drop(trader)
+
+    def check_capacity(self, trader: Trader, companions: i64) -> i64:
+        """Return OK if the trader may have another open order after ``companions`` more, and otherwise the reason."""
+        if self.size >= self.room:
+            return c.BOOK_FULL
+        limit = trader.max_open_orders if trader.max_open_orders >= 0 else self.max_open_orders
+        if 0 < limit <= trader.open_orders + companions:
+            return c.TOO_MANY_OPEN_ORDERS
+        if exceeds_share(trader.memory(), self.size, self.room) and trader.max_open_orders <= 0:
+            return c.SHARE_OF_BOOK_FULL
+        return c.OK
+
+    def may_move(self, trader: Trader) -> bool:
+        """Return whether an amend may move an order. Its new level must not take the room of small traders."""
+        return self.may_grow(trader, trader.memory()) or trader.open_orders == 1
+
+    def may_grow(self, trader: Trader, own: i64) -> bool:
+        """Return whether a trader that uses ``own`` bytes may add some. The last quarter is for small traders."""
+        return self.size < self.room - (self.room >> 2) or trader.max_open_orders > 0 or is_little(own, self.room)
+
+    # Rates
+
+    def count(self, trader: Trader, cost: i64) -> None:
+        """Count towards the trader's rate limit, if it has one. What exceeds it is a debt for the next windows."""
+        if self._rate_limit(trader):
+            self._charge(trader, cost)
+
+    def count_without_debt(self, trader: Trader) -> None:
+        """Count a command that the rate cannot prevent. With a debt, a client's retries would lock it out for ever."""
+        if self._rate_limit(trader) and not self.is_over_rate(trader):
+            self._charge(trader, 1)
+
+    def use_match(self, trader: Trader) -> None:
+        """Use a match of the batch for a trader's order."""
+        self.matches_left -= 1
+        self.takers.append(trader)
+
+    def count_matches(self, is_busy: bool) -> None:
+        """End a step of the batch. If it can keep pairs busy, its matches count for traders without a rate limit."""
+        if is_busy:
+            for taker in self.takers:
+                trader = self.traders.get(taker.name, taker)  # an idle one may have been replaced
+                if not self._rate_limit(trader):
+                    self._charge(trader, 1)
+        if self.takers:
+            self.takers = []
+
+    def is_over_rate(self, trader: Trader) -> bool:
+        if trader.window_end == 0 or (self.role == c.ADMIN and not self._rate_limit(trader)):
+            return False  # a file of commands, which an admin runs, may have no clock that ends a debt
+        self._advance_window(trader)
+        return trader.window_count >= self._window_of(trader)[0]
+
+    def close_windows(self) -> None:
+        """Close a limited number of rate windows that have ended."""
+        windows = self.windows
+        left: i64 = c.EXPIRIES_PER_BATCH
+        while left > 0 and windows:
+            end, name = windows[0]
+            if end > self.elapsed:
+                break
+            heappop(windows)
+            trader = self.traders.get(name)
+            if trader is not None and trader.window_end == end:  # otherwise a newer window has replaced it
+                left -= 1
+                self._advance_window(trader)
+
+    def _rate_limit(self, trader: Trader) -> i64:
+        return trader.rate_commands if trader.rate_commands >= 0 else self.rate_commands
+
+    def _window_of(self, trader: Trader) -> tuple[i64, i64]:
+        """Return how much a window of the trader allows, and its length in ms."""
+        limit = self._rate_limit(trader)
+        if limit == 0:
+            return c.BUSY_MATCHES_PER_SECOND, 1000
+        return limit, trader.rate_window_ms if trader.rate_window_ms >= 0 else self.rate_window_ms
+
+    def _charge(self, trader: Trader, cost: i64) -> None:
+        self._advance_window(trader)
+        if trader.window_end == 0:
+            trader.window_end = self.elapsed + self._window_of(trader)[1]
+            heappush(self.windows, (trader.window_end, trader.name))
+        trader.window_count += cost
+        self.touch(trader)
+
+    def _advance_window(self, trader: Trader) -> None:
+        """If the trader's window has ended, carry its debt into the present one, or else close it."""
+        if not 0 < trader.window_end <= self.elapsed:
+            return
+        limit, length = self._window_of(trader)
+        ended = (self.elapsed - trader.window_end) // length + 1
+        if ended <= (trader.window_count - 1) // limit:
+            trader.window_count -= ended * limit
+            trader.window_end += ended * length
+            heappush(self.windows, (trader.window_end, trader.name))
+        else:
+            trader.window_end = 0
+            trader.window_count = 0
+        self.touch(trader)
+        self.forget_idle(trader)
+
+    def _settle_all(self) -> None:
+        for trader in self.dirty:
+            self._settle(trader)
+        self.dirty = []
+
+    def _settle(self, trader: Trader) -> None:
+        contribution = trader.mixed()
+        self.traders_hash = (self.traders_hash - trader.contribution + contribution) & HASH_MASK
+        trader.contribution = contribution
+        trader.is_dirty = False

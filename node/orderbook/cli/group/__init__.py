@@ -1,0 +1,1 @@
+"""The commands that show and change the group: its status, members, leader and settings. Read ``admin`` first."""

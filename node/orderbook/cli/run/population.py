@@ -1,0 +1,81 @@
+"""``orderbook population``: simulated traders that keep a market alive."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+from collections.abc import Awaitable, Callable
+from contextlib import aclosing, suppress
+from functools import partial
+from itertools import count
+from typing import Annotated
+
+import typer
+
+from orderbook.addons.population.own_clients import MAX_CLIENTS, OwnClients
+from orderbook.addons.population.run import PopulationRun, Sender
+from orderbook.addons.population.traders import MIN_TRADERS
+from orderbook.cli.framework.connection import DEFAULT_NODES, Nodes, Patience, run, used_credentials
+from orderbook.client.async_client import AsyncClient
+
+POLL_SECONDS = 0.2
+
+
+def population(
+    seed: Annotated[int, typer.Option(help="The same seed and market data give the same decisions.")] = 7,
+    traders: Annotated[int, typer.Option(help="Number of traders.", min=MIN_TRADERS, max=MAX_CLIENTS)] = 50,
+    pair: Annotated[
+        list[str] | None, typer.Option(metavar="BASE/QUOTE", help="Pair to trade; repeatable. By default all.")
+    ] = None,
+    rate: Annotated[float, typer.Option(help="Steps per second; each trader decides once a step.", min=0.01)] = 5.0,
+    steps: Annotated[int | None, typer.Option(help="Stop after this many steps.", min=1)] = None,
+    node: Nodes = DEFAULT_NODES,
+    patience: Patience = 60.0,
+) -> None:
+    """Run simulated market makers, noise traders and a trend follower.
+
+    It needs the role admin. With accounts, it deposits money for them, so never run it on a real market. Ctrl-C stops
+    it and cancels their orders. If the group checks tokens, the audit trail has their deposits and mass cancels.
+
+    Exit codes: 0 stopped, 1 rejected, 2 invalid arguments, 3 unavailable at the start, 4 failed after a deposit.
+
+    Example: orderbook population --seed 7 --traders 50
+    """
+
+    async def job(client: AsyncClient) -> PopulationRun:
+        await _wait_for_a_pair(client)
+        if (await client.request("GET", "/v1/group", {"consistency": "weak"}))["auth"] == "tokens":
+            return await simulate(client, client)
+        async with aclosing(OwnClients(client.nodes, used_credentials(), patience)) as own_clients:
+            return await simulate(client, own_clients)
+
+    async def simulate(client: AsyncClient, sender: Sender) -> PopulationRun:
+        warn = partial(typer.echo, err=True)
+        running = await PopulationRun.start(client, sender, pair or [], seed, traders, warn)
+        trading = asyncio.ensure_future(_repeat(partial(running.step, client, sender), rate, steps))
+        for number in (signal.SIGINT, signal.SIGTERM):
+            asyncio.get_running_loop().add_signal_handler(number, trading.cancel)
+        typer.echo(f"{traders} traders in {', '.join(running.pairs)}, seed {seed}")
+        with suppress(asyncio.CancelledError):
+            await trading
+        return running
+
+    done = run(node, job, patience=patience, cancel_on_disconnect=True)
+    problems = "".join(f", {number} {problem}" for problem, number in done.problems.items())
+    typer.echo(f"{done.accepted} orders, {done.fills} fills{problems}")
+
+
+async def _wait_for_a_pair(client: AsyncClient) -> None:
+    """A new group needs a moment to define its pairs."""
+    if not await client.pairs():
+        typer.echo("waiting for a pair to be defined", err=True)
+        while not await client.pairs():
+            await client.sleep(POLL_SECONDS)
+
+
+async def _repeat(step: Callable[[], Awaitable[None]], rate: float, steps: int | None) -> None:
+    now = asyncio.get_running_loop().time
+    for _ in count() if steps is None else range(steps):
+        next_at = now() + 1 / rate
+        await step()
+        await asyncio.sleep(next_at - now())

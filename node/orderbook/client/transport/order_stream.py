@@ -1,0 +1,299 @@
+"""The client's side of the order stream: a ``SessionTransport`` over a WebSocket to one of several nodes.
+
+It doesn't repeat commands; ``SessionClient`` does. If the connection breaks, all requests without a reply fail with
+OutcomeUnknown, and the stream connects to the next node. It also leaves a node that doesn't reply in time, or that has
+only replied with Unavailable for a second.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+from collections import deque
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+import aiohttp
+
+from orderbook.client.credentials import ANONYMOUS, ClientCredentials
+from orderbook.client.errors import UNAUTHORIZED, NotAuthorized
+from orderbook.client.transport.http import connection_problem
+from orderbook.client.transport.websockets import HANDSHAKE_SECONDS
+from orderbook.protocol.order_frames import (
+    SUBPROTOCOL,
+    AnswerReply,
+    BatchAnswer,
+    DoneReply,
+    ItemsReply,
+    OpenedReply,
+    RejectedReply,
+    Reply,
+    RequestKind,
+    UnavailableReply,
+    pack,
+    unpack_replies,
+)
+from raftgroup.backoff import Backoff
+from raftgroup.network.sockets import CLOSED_TYPES, DialledSocket, write_now
+from raftgroup.network.tls import describe_tls_error, tls_failure
+from raftgroup.runtime import Runtime
+from raftgroup.sessions.client import Answered, Opened
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
+from raftgroup.tracing import Context
+
+UNAVAILABLE_SECONDS = 1.0  # leave a node that has only replied with Unavailable for so long
+REPLY_TIMEOUT_SECONDS = 15.0
+CHECK_SECONDS = 0.5
+GROUP_REASONS = ("overloaded", "over_budget", "transferring")  # of Unavailable; other nodes would reply the same
+
+# These run for each batch. A lookup in an enum takes longer than one in the module.
+_BATCH, _READ, _BINARY = RequestKind.BATCH.value, RequestKind.READ.value, aiohttp.WSMsgType.BINARY
+_logger = logging.getLogger("orderbook.client")
+
+
+class OrderStream:
+    """Connects in the background, and again after each disconnection. ``on_connected`` is called each time.
+
+    Without a connection, requests fail with Unavailable. If all nodes reject the client's token and it can't be
+    renewed, they fail with NotAuthorized, which is also in ``refusal``, and ``on_refused`` is called.
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        http: aiohttp.ClientSession,
+        addresses: Sequence[str],
+        credentials: ClientCredentials = ANONYMOUS,
+    ) -> None:
+        if not addresses:
+            raise ValueError("an order stream needs the address of at least one node")
+        self.connections = 0  # statistics
+        self.answers = 0  # replies other than Unavailable
+        self.address = ""  # of the connected node
+        self.on_connected: Callable[[], None] = lambda: None
+        self.on_refused: Callable[[], None] = lambda: None
+        self.refusal: NotAuthorized | None = None
+        self.problems: dict[str, str] = {}  # the last one of each node, since the last answer
+        self.reason = ""  # of the last Unavailable
+        self.reply_seconds = REPLY_TIMEOUT_SECONDS
+        self.ping_seconds = 5.0
+        self._runtime = runtime
+        self._http = http
+        self._addresses = list(addresses)
+        self._credentials = credentials
+        self._refused_by_node: NotAuthorized | None = None
+        self._failed_attempts = 0  # since the last connection
+        self._warning = ""  # the last one, so that it is logged once
+        self._next_request = 1
+        self._waiting: dict[int, Answered] = {}  # by request
+        self._reads: dict[int, tuple[Answered, bytes]] = {}  # by request
+        self._checks: deque[tuple[float, int]] = deque()  # (time, next request) at each recent check
+        self._queue: deque[bytes] = deque()
+        self._queued = asyncio.Event()
+        self._idle: DialledSocket | None = None  # the connection, while ``_write`` waits
+        self.is_connected = False
+        self._unavailable_since: float | None = None
+        self._task = runtime.spawn(self._run(), "order stream")
+
+    async def close(self) -> None:
+        self._task.cancel()
+        self._fail_all("the client closed the stream")
+
+    # --- SessionTransport ---------------------------------------------------------------------------------------------
+
+    def open_session(
+        self, timeout_ms: int, cancel_on_close: bool, done: Callable[[Opened | None, GroupError | None], None]
+    ) -> None:
+        self._request(done, pack(RequestKind.OPEN, self._next_request, timeout_ms, cancel_on_close))
+
+    def send_batch(
+        self,
+        session: int,
+        first: int,
+        commands: int,
+        acked: int,
+        body: bytes,
+        done: Answered,
+        context: Context | None = None,
+    ) -> None:
+        self._request(done, pack(_BATCH, self._next_request, session, first, commands, acked, body, context))
+
+    def keep_alive(self, session: int, acked: int, done: Answered) -> None:
+        self._request(done, pack(RequestKind.KEEP_ALIVE, self._next_request, session, acked))
+
+    def close_session(self, session: int, done: Answered) -> None:
+        self._request(done, pack(RequestKind.CLOSE, self._next_request, session))
+
+    def read(self, trader: str, name: str, attached: int, start: int, done: Answered) -> None:
+        """Wait for the items of a mailbox. The request has no deadline, and is repeated on each new connection."""
+        message = pack(_READ, self._next_request, trader, name, attached, start)
+        self._reads[self._next_request] = done, message
+        self._next_request += 1
+        if self.is_connected:
+            self._send(message)
+
+    def _request(self, done: Answered, message: bytes) -> None:
+        """Queue a request. Those of one iteration of the event loop are written together."""
+        if not self.is_connected:
+            done(None, self.refusal or Unavailable("not_online"))
+            return
+        self._waiting[self._next_request] = done
+        self._next_request += 1
+        self._send(message)
+
+    def _send(self, message: bytes) -> None:
+        if not self._queue:
+            self._runtime.call_soon(self._flush)
+        self._queue.append(message)
+
+    def _flush(self) -> None:
+        """Write the queue directly if possible, which is faster than waking the task ``_write``."""
+        if self._idle is not None and write_now(self._idle, self._idle.transport, *self._queue):
+            self._queue.clear()
+        else:
+            self._queued.set()
+
+    # --- the connection -----------------------------------------------------------------------------------------------
+
+    async def _run(self) -> None:
+        backoff = Backoff(self._runtime.random)
+        turn = 0
+        while True:
+            address = self._addresses[turn % len(self._addresses)]
+            turn += 1
+            try:
+                async with asyncio.timeout(HANDSHAKE_SECONDS):
+                    socket = await self._http.ws_connect(
+                        f"{address}/v1/streams/orders",
+                        protocols=(SUBPROTOCOL,),
+                        **self._credentials.request_options(),
+                        max_msg_size=64 << 20,
+                        heartbeat=self.ping_seconds,
+                        compress=0,
+                    )
+                async with socket:
+                    backoff.reset()
+                    self.address = address
+                    self._failed_attempts = 0
+                    self.refusal = None
+                    await self._use(socket)
+            except aiohttp.WSServerHandshakeError as error:
+                self.problems[address] = f"the node rejects the order stream with status {error.status}"
+                if error.status in UNAUTHORIZED:
+                    self._on_unauthorized(error)
+            except (aiohttp.ClientError, OSError) as error:
+                self.problems[address] = connection_problem(error, address) or "no answer"
+                failure = tls_failure(error)
+                if failure is not None:
+                    self._warn(f"TLS connection to {address} failed: {describe_tls_error(failure)}")
+            finally:
+                self.is_connected = False
+                self._fail_all("the connection to the node broke")
+                self._failed_attempts += 1
+                if self._refused_by_node is not None and self._failed_attempts >= len(self._addresses):
+                    self.refusal, self._refused_by_node = self._refused_by_node, None
+                    self.on_refused()
+            await asyncio.sleep(backoff.next())
+
+    def _on_unauthorized(self, error: aiohttp.WSServerHandshakeError) -> None:
+        challenge = error.headers.get("WWW-Authenticate", "") if error.headers is not None else ""
+        description = re.search(r'error_description="([^"]*)"', challenge)
+        message = description[1] if description else f"status {error.status}: {challenge or error.message}"
+        self._warn(f"a node rejects the token of this client: {message}")
+        self._credentials.on_rejected()
+        if not self._credentials.renewable:
+            self._refused_by_node = NotAuthorized(error.status, {"code": "unauthorized", "message": message})
+
+    def _warn(self, message: str) -> None:
+        if message != self._warning:
+            self._warning = message
+            _logger.warning("%s", message)
+
+    async def _use(self, socket: aiohttp.ClientWebSocketResponse) -> None:
+        """Send requests and receive replies until the connection ends."""
+        self.connections += 1
+        self._queue = deque(message for _, message in self._reads.values())
+        self._unavailable_since = None
+        self.is_connected = True
+        tasks = [asyncio.ensure_future(self._write(socket)), asyncio.ensure_future(self._check(socket))]
+        self.on_connected()
+        try:
+            while True:
+                kind, data, _ = await socket.receive()
+                if kind is _BINARY:
+                    for reply in unpack_replies(data):
+                        self._on_reply(reply)
+                elif kind in CLOSED_TYPES:
+                    return
+        finally:
+            self._idle = None
+            for task in tasks:
+                task.cancel()
+            with suppress(asyncio.CancelledError, ConnectionError, aiohttp.ClientError):
+                await asyncio.gather(*tasks)
+
+    async def _check(self, socket: aiohttp.ClientWebSocketResponse) -> None:
+        """Close the connection if the node doesn't reply in time, or only with Unavailable."""
+        while True:
+            # All streams of a process wake at the same time, which is far cheaper for a gateway with hundreds.
+            await asyncio.sleep(1.01 * CHECK_SECONDS - self._runtime.monotonic() % CHECK_SECONDS)
+            now = self._runtime.monotonic()
+            is_unavailable = self._unavailable_since is not None and now - self._unavailable_since > UNAVAILABLE_SECONDS
+            if self._expire(now) or is_unavailable:
+                await socket.close()
+                return
+
+    async def _write(self, socket: aiohttp.ClientWebSocketResponse) -> None:
+        while True:
+            while self._queue:
+                await socket.send_bytes(self._queue.popleft())
+            self._queued.clear()
+            self._idle = socket if isinstance(socket, DialledSocket) else None
+            await self._queued.wait()
+            self._idle = None
+
+    def _on_reply(self, reply: Reply) -> None:
+        done = self._waiting.pop(reply.request, None)
+        if done is None:
+            if reply.request not in self._reads:
+                return
+            done, _ = self._reads.pop(reply.request)
+        if type(reply) is not UnavailableReply:
+            self._unavailable_since = None
+            self.problems.clear()
+            self.answers += 1
+        if isinstance(reply, AnswerReply):
+            done(BatchAnswer(reply.log_index, reply.first_ordinal, reply.events), None)
+        elif isinstance(reply, ItemsReply):
+            done(reply, None)
+        elif isinstance(reply, OpenedReply):
+            done(Opened(reply.session, reply.timeout_ms), None)
+        elif isinstance(reply, DoneReply):
+            done(None, None)
+        elif isinstance(reply, RejectedReply):
+            done(None, RequestRejected(Outcome(reply.outcome), reply.detail))
+        elif isinstance(reply, UnavailableReply):
+            self.problems[self.address], self.reason = f"not executed ({reply.reason})", reply.reason
+            if reply.reason not in GROUP_REASONS and self._unavailable_since is None:
+                self._unavailable_since = self._runtime.monotonic()
+            done(None, Unavailable(reply.reason if reply.reason in Unavailable.REASONS else "not_online"))
+        else:
+            done(None, OutcomeUnknown(reply.message))
+
+    def _expire(self, now: float) -> bool:
+        """Fail the requests that have waited for ``reply_seconds``. Return whether there were any."""
+        self._checks.append((now, self._next_request))
+        first_in_time = 0
+        while self._checks and self._checks[0][0] + self.reply_seconds <= now:
+            _, first_in_time = self._checks.popleft()
+        expired = [self._waiting.pop(number) for number in list(self._waiting) if number < first_in_time]
+        for done in expired:
+            done(None, OutcomeUnknown("the node did not reply in time"))
+        return bool(expired)
+
+    def _fail_all(self, why: str) -> None:
+        waiting, self._waiting = self._waiting, {}
+        for done in waiting.values():
+            done(None, OutcomeUnknown(why))

@@ -1,0 +1,279 @@
+"""The backend of a client: a group. Commands travel in a session, reads over HTTP, and feeds over WebSockets."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import secrets
+import time
+from collections.abc import Awaitable, Mapping, Sequence
+from functools import cached_property, partial
+from typing import Any, NamedTuple
+
+import aiohttp
+
+from orderbook.book import Command, CommandResult, Fills, FinishedOrders, OpenOrders, Orders
+from orderbook.client import routes
+from orderbook.client.backend import Consistency, Start
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.errors import ApiRejected, Unreachable
+from orderbook.client.pairs import Listing
+from orderbook.client.transport.batches import Batches
+from orderbook.client.transport.feed import Feed
+from orderbook.client.transport.http import Document, HttpConnection
+from orderbook.client.transport.mailboxes import MailboxSession
+from orderbook.client.transport.order_stream import OrderStream
+from orderbook.client.transport.websockets import WebSocketFeedSource
+from orderbook.protocol.feed_frames import FeedKind
+from raftgroup.asyncio_runtime import AsyncioRuntime
+from raftgroup.network.sockets import DialledSocket
+from raftgroup.sessions.client import SessionClient
+from raftgroup.tracing import Tracer
+
+HISTORY_ROWS = 1000  # in an answer
+_LONGEST_POLL = 2.0  # seconds
+_ABSENT = ("unknown_order", "unknown_pair", "no_accounts")  # errors of the API for which a query finds nothing
+_LISTS = (Fills, Orders, FinishedOrders)
+
+logger = logging.getLogger("orderbook.client")
+
+
+class Settings(NamedTuple):
+    """See ``AsyncClient``."""
+
+    nodes: list[str]
+    credentials: ClientCredentials
+    patience: float
+    attempt_timeout: float
+    cancel_on_disconnect: bool
+    session_timeout_ms: int
+    tracer: Tracer | None
+    http: aiohttp.ClientSession | None
+    answer_bytes: int
+
+
+class Remote:
+    """Each connection is opened when it is first needed. So this object can be created without an event loop."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self._own_http: aiohttp.ClientSession | None = None
+        self._batches: Batches | None = None
+        self._feeds: list[Feed[Any]] = []
+        self._sessions: list[tuple[SessionClient, OrderStream]] = []
+        self._mailbox_sessions: list[MailboxSession] = []
+        self._is_closed = False
+        self._failure: BaseException | None = None
+
+    @cached_property
+    def _runtime(self) -> AsyncioRuntime:
+        return AsyncioRuntime(self._failed)
+
+    @cached_property
+    def _connection(self) -> HttpConnection:
+        settings = self.settings
+        return HttpConnection(
+            self._runtime,
+            self._http(),
+            settings.nodes,
+            settings.credentials,
+            attempt_timeout=settings.attempt_timeout,
+            patience=settings.patience,
+            answer_bytes=settings.answer_bytes,
+        )
+
+    @property
+    def connection(self) -> HttpConnection:
+        """Raises RuntimeError after ``close``, or after a bug in a background task."""
+        if self._is_closed:
+            raise RuntimeError("this client is closed")
+        if self._failure is not None:
+            raise RuntimeError("a background task of this client has failed") from self._failure
+        return self._connection
+
+    def submit(self, commands: Sequence[Command], key: str | None) -> Awaitable[list[CommandResult[int]]]:
+        if key is not None:
+            return self._execute_with_key(routes.request_of_command(commands[0]), key)
+        return self.batches().submit(commands)
+
+    def batches(self) -> Batches:
+        if self._batches is None or self._is_closed or self._failure is not None:
+            settings, stream = self.settings, self._order_stream()
+            # Leave a silent node while there is still time for another one.
+            stream.reply_seconds = min(stream.reply_seconds, max(settings.attempt_timeout, settings.patience / 2))
+            new_session = partial(
+                SessionClient,
+                self._runtime,
+                stream,
+                timeout_ms=settings.session_timeout_ms,
+                cancel_on_close=settings.cancel_on_disconnect,
+            )
+            self._batches = Batches(self._runtime, stream, new_session, self._longest_wait, settings.tracer)
+        return self._batches
+
+    async def settle(self) -> None:
+        if self._batches is not None:
+            await self._batches.settle()
+
+    async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
+        (method, path, parameters, _), read = routes.request_of_query(query)
+        try:
+            answer = await self.connection.call(method, path, query={**(parameters or {}), "consistency": consistency})
+        except ApiRejected as error:
+            if error.code not in _ABSENT or isinstance(query, OpenOrders):
+                raise
+            return [] if isinstance(query, _LISTS) else error.document.get("order_id"), error.document["index"]
+        found = read(answer)
+        if isinstance(query, Orders) and answer["more"] and len(found) != query.limit:
+            rest = query._replace(
+                after=(found[-1].id, found[-1].arrival), limit=query.limit and query.limit - len(found)
+            )
+            found += (await self.query(rest, consistency))[0]
+        return found, answer["index"]
+
+    async def listing(self, consistency: Consistency) -> Listing:
+        answer = await self.connection.call("GET", "/v1/pairs", query={"consistency": consistency})
+        decimals = None if answer["accounts"] == "none" else answer["decimals"]
+        return Listing(routes.pairs_of(answer), decimals, answer["halted"])
+
+    async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> list[Document]:
+        """Read pages: forwards from ``start_ms``, or else backwards from the end."""
+        query = dict(parameters)
+        if limit is None and query["start_ms"] is None:
+            query["start_ms"] = 0  # fails if retention has deleted some of the rows
+        is_forwards = query["start_ms"] is not None
+        rows: list[Document] = []
+        while True:
+            size = HISTORY_ROWS if limit is None else min(HISTORY_ROWS, limit - len(rows))
+            answer = await self.connection.call("GET", f"/v1/history/{table}", query=query | {"limit": size})
+            page = answer["records" if table == "audit" else table]
+            wanted = [row for row in page if table == "candles" or _is_within(row, parameters)]
+            rows = rows + wanted if is_forwards else wanted + rows
+            if len(wanted) < size or len(rows) == limit:
+                if answer["gaps"] and table != "candles":
+                    logger.warning("the history has gaps, so %s may be missing; GET /v1/history lists them", table)
+                return rows
+            query |= _next_page(table, page, is_forwards)
+
+    async def withdrawals(self, trader: str) -> Document:
+        """Read pages. If the incarnation changes meanwhile, begin again."""
+        read = partial(self.connection.call, "GET", "/v1/withdrawals")
+        query = {"trader": trader or None, "limit": routes.MAX_ROWS}
+        answer = await read(query=query)
+        while answer["more"]:
+            page = await read(query=query | {"after": routes.joined(answer["withdrawals"][-1]["sequence"])})
+            if page["incarnation"] != answer["incarnation"]:
+                return await self.withdrawals(trader)
+            answer = page | {"withdrawals": answer["withdrawals"] + page["withdrawals"]}
+        return answer
+
+    async def transfer(self, reference: str, wait: float) -> Document:
+        wait = min(wait, _LONGEST_POLL)
+        query, timeout = {"reference": reference, "wait_ms": round(wait * 1000)}, wait + self.settings.attempt_timeout
+        return await self.connection.call("GET", "/v1/transfer", query=query, attempt_timeout=timeout)
+
+    def new_reference(self) -> str:
+        return secrets.token_hex(16)
+
+    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None) -> Feed[Any]:
+        feed = self.open_feed(kind, pair, start, trader=trader)
+        try:
+            await feed.when(self._longest_wait).subscribed()
+        except BaseException as error:
+            await feed.close()
+            if isinstance(error, TimeoutError):
+                raise Unreachable(feed.problems or {self.connection.address: "no answer"}, "") from None
+            raise
+        return feed
+
+    def open_feed(self, kind: FeedKind, pair: str | None, start: Start, **options: Any) -> Feed[Any]:
+        source = WebSocketFeedSource(self._http(), self.nodes(), self.settings.credentials)
+        feed: Feed[Any] = Feed(self._runtime, source, kind, pair=pair, start=start, **options)
+        self._feeds = [*(each for each in self._feeds if not each.closed), feed]
+        return feed
+
+    def open_session(self, **options: Any) -> SessionClient:
+        stream = self._order_stream()
+        session = SessionClient(self._runtime, stream, **options)
+        stream.on_connected = stream.on_refused = session.reconnected
+        self._sessions.append((session, stream))
+        return session
+
+    def open_mailbox_session(self, cancel_on_disconnect: bool) -> MailboxSession:
+        session = MailboxSession(self._runtime, self._order_stream(), cancel_on_disconnect)
+        self._mailbox_sessions = [*(each for each in self._mailbox_sessions if not each.closed), session]
+        return session
+
+    def principal(self) -> str:
+        return self.settings.credentials.subject
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    def time_ms(self) -> int:
+        return time.time_ns() // 1_000_000
+
+    async def close(self) -> None:
+        if self._is_closed:
+            return
+        self._is_closed = True
+        for feed in self._feeds:
+            await feed.close()
+        for session, stream in self._sessions:
+            session.stop()
+            await stream.close()
+        await asyncio.gather(*(each.close() for each in self._mailbox_sessions))
+        if self._batches is not None:
+            await self._batches.close()
+        if self._own_http is not None:
+            await self._own_http.close()
+
+    @property
+    def _longest_wait(self) -> float:
+        return max(self.settings.patience, self.settings.attempt_timeout)
+
+    async def _execute_with_key(self, request: routes.Request, key: str) -> list[CommandResult[int]]:
+        method, path, parameters, body = request
+        try:
+            answer = await self.connection.call(method, path, query=parameters, body=body, key=key)
+        except ApiRejected as error:
+            if not error.document.get("events"):
+                raise
+            answer = error.document  # the book has rejected the command
+        return [routes.result_of(answer)]
+
+    def _http(self) -> aiohttp.ClientSession:
+        if self.settings.http is not None:
+            return self.settings.http
+        if self._own_http is None:
+            pool = aiohttp.TCPConnector(limit=0)  # with a limit, open streams would block requests
+            self._own_http = aiohttp.ClientSession(connector=pool, ws_response_class=DialledSocket)
+        return self._own_http
+
+    def nodes(self) -> list[str]:
+        """Return all nodes, beginning with the one that answered last."""
+        return sorted(self.connection.addresses, key=lambda node: node != self.connection.address)
+
+    def _order_stream(self) -> OrderStream:
+        nodes = self.nodes()
+        return OrderStream(self._runtime, self._http(), nodes, self.settings.credentials)
+
+    def _failed(self, error: BaseException) -> None:
+        logger.critical("a background task of this client has failed: %s", error, exc_info=error)
+        self._failure = self._failure or error
+
+
+def _next_page(table: str, page: list[Document], is_forwards: bool) -> Document:
+    """Return the parameters that continue after a page. The history can't select rows by both sequence and time."""
+    if table == "candles":
+        return {"start_ms": page[-1]["end_ms"] + 1} if is_forwards else {"end_ms": max(page[0]["start_ms"] - 1, 0)}
+    bound = (
+        {"since": routes.joined(page[-1]["sequence"])}
+        if is_forwards
+        else {"before": routes.joined(page[0]["sequence"])}
+    )
+    return bound | {"start_ms": None, "end_ms": None}
+
+
+def _is_within(row: Document, period: Mapping[str, Any]) -> bool:
+    return period["end_ms"] is None or bool(row.get("time_ms", row.get("created_ms")) <= period["end_ms"])

@@ -1,0 +1,264 @@
+"""The interface between the application and the handlers of /v1.
+
+A ``Route`` connects a path to a handler. The handler receives a ``Call``, which has validated parameters and methods to
+query the group and to execute commands. It returns a ``Response``, or raises ``ApiError`` or a ``GroupError``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from hashlib import blake2b
+from typing import Any, Generic, TypeVar, cast
+
+import msgpack
+from msgspec import Raw, Struct, field
+from pydantic import BaseModel
+
+from orderbook.book import EventKind, TopOfBook, to_json, typed
+from orderbook.book.messages.events import Rejected
+from orderbook.book.messages.raw_events import AMOUNT_FIELDS
+from orderbook.book.reads.event_json import event_json
+from orderbook.book.reads.visibility import MOST_NAMED
+from orderbook.protocol.fields import NoParameters, Parameters, Reading
+from orderbook.server.api.http.access import Access, Grant
+from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.history_link import HistoryLink
+from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.credentials import CredentialReport
+from raftgroup.archive.writer import Archiver
+from raftgroup.groups.member import Consistency, GroupMember, QueryResult
+from raftgroup.network.admission import NameOwnership
+from raftgroup.roles import Role
+from raftgroup.sessions.envelope import EntryType, Request
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected
+from raftgroup.sessions.state import Outcome, Result
+from raftgroup.state_machine import RawEvent
+
+INDEX_HEADER = "Orderbook-Index"
+REPLAYED_HEADER = "Idempotent-Replayed"
+MAX_EVENTS = 10_000
+FEW_COMMANDS = 32  # the response to more takes long to create, so it waits for another turn
+# A command can cause any number of these.
+_UNBOUNDED = (EventKind.FILL, EventKind.CANCELLED, EventKind.EXPIRED, EventKind.REPORT, EventKind.CONTINUED)
+_AMOUNTS = (*AMOUNT_FIELDS, "supply", "base_units", "quote_units")
+_OK = Outcome.OK  # a lookup in an enum is slow
+
+P = TypeVar("P", bound=Parameters)
+Q = TypeVar("Q", bound=Parameters)
+B = TypeVar("B")
+
+
+class NodeParts(Struct, frozen=True):
+    """The parts of this node, besides its group, that all requests share."""
+
+    access: Access
+    turns: RequestTurns
+    credentials: Callable[[], CredentialReport]
+    names: NameOwnership | None  # None if this node has no peers
+    archiver: Archiver | None
+    history: HistoryLink | None
+    nodes: tuple[str, ...]  # the URLs at which clients reach the nodes of the group; empty if not configured
+    checking_laws: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+
+class Response(Struct, frozen=True):
+    document: Mapping[str, Any]
+    status: int = 200
+    headers: Mapping[str, str] = {}
+    csv: str | None = None  # is sent instead of the document
+
+
+class Outcomes(Struct, frozen=True):
+    """The results of a batch of commands: for each one, the events that the principal may see, with their sequences.
+
+    ``index`` is the log index of the batch. ``omitted`` counts events that exceeded ``MAX_EVENTS``. ``replayed`` means
+    that these are the stored results of an earlier request.
+    """
+
+    index: int
+    by_command: list[list[tuple[RawEvent, tuple[int, int]]]]
+    omitted: int
+    replayed: bool
+
+    @property
+    def headers(self) -> dict[str, str]:
+        headers = {INDEX_HEADER: str(self.index)}
+        return {**headers, REPLAYED_HEADER: "true"} if self.replayed else headers
+
+    def find(self, kind: EventKind, command: int = 0) -> RawEvent | None:
+        """Return a command's first event of this kind."""
+        for event, _ in self.by_command[command]:
+            if event[0] == kind:
+                return event
+        return None
+
+    def documents(self, command: int = 0) -> list[Raw]:
+        """Return a command's events as JSON."""
+        return [Raw(event_json(event, *sequence)) for event, sequence in self.by_command[command]]
+
+
+class Call(Struct, Generic[P, Q, B], frozen=True):
+    """A validated request. ``P``, ``Q`` and ``B`` are the types of path, query and body."""
+
+    group: GroupMember
+    node: NodeParts
+    principal: Grant
+    key: str | None  # the Idempotency-Key
+    path: P
+    query: Q
+    body: B
+    trace: dict[str, str] | None  # W3C Trace Context of the request
+
+    # --- reading ------------------------------------------------------------------------------------------------------
+
+    async def ask(self, query: Any, reading: Reading) -> QueryResult:
+        """Query the state machine with the consistency that the request asks for."""
+        consistency = Consistency(reading.consistency)
+        return await self.group.query(query, consistency, min_index=reading.min_index or 0)
+
+    def check_pair(self, name: str | None, index: int) -> None:
+        """Raise ApiError if ``name`` is a pair that was not defined at ``index``."""
+        if name is not None and self.group.machine.query(TopOfBook(name)) is None:
+            raise unknown_pair(name, index)
+
+    def trader(self, named: str | None) -> str:
+        """Return the trader that a request refers to. Only admins and auditors can name others."""
+        if named is None or named == self.principal.name:
+            return self.principal.name
+        if not self.principal.role.reads_everything:
+            raise ApiError(403, "forbidden", "a trader can access only its own data", reason="not_owner")
+        return named
+
+    # --- executing ----------------------------------------------------------------------------------------------------
+
+    async def run(self, commands: Sequence[Any]) -> Outcomes:
+        """Execute commands as one batch, with the Idempotency-Key of the request if it has one.
+
+        Raises RequestRejected, Unavailable, OutcomeUnknown.
+        """
+        body = self.group.machine.encode(commands)
+        entry_type, urgent = EntryType.PLAIN_COMMANDS, self.group.machine.is_urgent(body, len(commands))
+        if self.key is not None:
+            entry_type = EntryType.KEYED_COMMANDS
+            body = msgpack.packb([self.key, blake2b(body, digest_size=32).digest(), body])
+        result = await self.submit(entry_type, body, len(commands), urgent)
+        if len(commands) > FEW_COMMANDS:
+            await self.node.turns.turn(self.principal.name)
+        return self._outcomes(result, len(commands))
+
+    async def run_one(self, command: Any) -> Outcomes:
+        """Execute a command, and raise ApiError if the book rejects it."""
+        outcomes = await self.run([command])
+        rejection = rejection_of(outcomes, 0)
+        if rejection is not None:
+            reason, index, message = rejection.reason.value, outcomes.index, f"rejected: {rejection}"
+            events = [to_json(event, sequence=sequence) for event, sequence in outcomes.by_command[0]]
+            raise ApiError(422, "rejected", message, outcomes.headers, reason=reason, index=index, events=events)
+        return outcomes
+
+    def submit(self, entry_type: EntryType, body: bytes, count: int, urgent: bool = False) -> asyncio.Future[Result]:
+        """Append a request to the log in the name of the principal. Await the result to wait until it is applied.
+
+        Raises the errors of ``run``.
+        """
+        replica = self.group.replica
+        if replica is None:
+            raise self.group.why_no_member()
+        future: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
+
+        def done(result: Result | None, error: GroupError | None) -> None:
+            if future.done():
+                return
+            if result is None:
+                future.set_exception(error if error is not None else OutcomeUnknown("no answer"))
+            elif result.outcome is not _OK:
+                future.set_exception(RequestRejected(result.outcome, result.detail))
+            else:
+                future.set_result(result)
+
+        request = Request(entry_type, body, count, issued=self.principal.issued)
+        replica.submit(self.principal.name, self.principal.role, request, done, self.trace, urgent)
+        return future
+
+    def _outcomes(self, result: Result, count: int) -> Outcomes:
+        by_command: list[list[tuple[RawEvent, tuple[int, int]]]] = [[] for _ in range(count)]
+        start = result.ordinal + result.start
+        visible = self.group.machine.visible(result.events, result.start, self.principal.name, self.principal.role)
+        kept = omitted = 0
+        for ordinal, event in enumerate(visible, start):
+            if event is None or event[1] < 0:
+                omitted += event is None and ordinal >= start + MOST_NAMED
+                continue
+            own = by_command[event[1]]
+            if kept >= MAX_EVENTS and own and event[0] in _UNBOUNDED and own[0][0][0] != EventKind.REJECTED:
+                omitted += 1
+                continue
+            kept += 1
+            own.append((event, (result.log_index, ordinal)))
+        return Outcomes(result.log_index, by_command, omitted, result.replayed)
+
+
+def read_at(index: int, **document: Any) -> Response:
+    """Return the response to a read of the state at ``index``."""
+    return Response({"index": index, **document}, headers={INDEX_HEADER: str(index)})
+
+
+def document_of(view: Any) -> dict[str, Any]:
+    """Convert a record from a query to JSON. Amounts become strings, because they can exceed 2^53."""
+    document: dict[str, Any] = {name: getattr(view, name) for name in view.__match_args__}
+    for name in _AMOUNTS:
+        if document.get(name) is not None:
+            document[name] = str(document[name])
+    return document
+
+
+def unknown_pair(pair: str, index: int) -> ApiError:
+    return ApiError(404, "unknown_pair", f"the pair {pair} is not defined", {INDEX_HEADER: str(index)}, index=index)
+
+
+def rejection_of(outcomes: Outcomes, command: int) -> Rejected | None:
+    """Return the rejection of a command, or None if it was executed."""
+    for event, sequence in outcomes.by_command[command]:
+        if event[0] == EventKind.REJECTED:
+            return cast("Rejected", typed(event, sequence))
+    return None
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """A route, with all that the application and /openapi.json need.
+
+    ``responses`` are the models of successful responses by status. ``body`` is a type for ``json_input``.
+    ``executes`` means that the request enters the log, and ``keyed`` that it accepts an Idempotency-Key.
+    ``missing`` describes the status 404 if the route can return it. ``errors`` are further statuses.
+    ``roles`` is a set from ``permissions``.
+    """
+
+    method: str
+    path: str
+    summary: str
+    handler: Callable[[Call[Any, Any, Any]], Awaitable[Response]]
+    responses: Mapping[int, type[BaseModel]]
+    roles: frozenset[Role]
+    path_model: type[Parameters] = NoParameters
+    query_model: type[Parameters] = NoParameters
+    body: Any = None
+    body_optional: bool = False
+    executes: bool = False
+    keyed: bool = False
+    missing: str = ""
+    errors: tuple[int, ...] = ()
+
+    @property
+    def statuses(self) -> tuple[int, ...]:
+        """Return all statuses of the route."""
+        statuses = {*self.responses, *self.errors, 400, 401, 403, 429, 500, 503}
+        if self.body is not None:
+            statuses |= {408, 413, 415}
+        if self.executes:
+            statuses |= {409, 422, 504}
+        if self.missing:
+            statuses.add(404)
+        return tuple(sorted(statuses))

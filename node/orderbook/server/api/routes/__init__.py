@@ -1,0 +1,4 @@
+"""The handlers of /v1, with one module for each subject.
+
+Read ``orders`` first.
+"""

@@ -1,0 +1,149 @@
+"""The routes that read, list and drop mailboxes. Their other commands need a session, and so the order stream."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from msgspec import Raw
+from pydantic import Field, StringConstraints
+
+from orderbook.book import DropMailbox, Mailboxes, MailboxPage, OrderStatus
+from orderbook.book.reads.event_json import event_json
+from orderbook.book.state.mailboxes import PackedItems, unpack_item
+from orderbook.protocol import fields as f
+from orderbook.protocol import patterns, responses
+from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route, document_of, read_at
+from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.permissions import ACCOUNT_READERS, ADMINS
+from orderbook.server.api.routes.orders import execute
+
+_Name = Annotated[str, StringConstraints(pattern=patterns.CLIENT_ORDER_ID), Field(description="name of the mailbox")]
+_First = Annotated[int, Field(description="number of the oldest item that is kept")]
+_NextOut = Annotated[int, Field(description="number that the next item gets")]
+
+
+class ItemsReading(f.TraderReading):
+    name: _Name  # not in the path, because it can contain slashes and dots
+    start: Annotated[f.QueryIndex, Field(description="number of the first item")] = 1
+
+
+class MailboxesReading(f.Reading):
+    trader: Annotated[f.Name | None, Field(description="by default all; a trader gets only its own")] = None
+
+
+class UnusedMailbox(f.Document):
+    """A mailbox without an owner. Its numbers and items are lost."""
+
+    trader: f.Name
+    name: _Name
+
+
+class Mailbox(f.Document):
+    """The numbers of a session that outlives its gateway, such as a FIX session."""
+
+    trader: f.Name
+    name: _Name
+    with_reports: Annotated[bool, Field(description="it gets all execution reports of its trader, and keeps items")]
+    is_attached: Annotated[bool, Field(description="a session of the group owns it")]
+    needs_reset: Annotated[bool, Field(description="its next owner must reset the numbers")]
+    next_in: Annotated[int, Field(description="number of the next inbound message")]
+    next_out: _NextOut
+    sent: Annotated[int, Field(description="number of the last item that an owner has passed on")]
+    first: _First
+    bytes: Annotated[int, Field(description="memory of its items")]
+
+
+class MailboxesResponse(f.Document):
+    """Mailboxes, oldest first."""
+
+    index: f.Index
+    mailboxes: Annotated[list[Mailbox], Field(description="the mailboxes")]
+
+
+class MailboxItem(f.Document):
+    """An outbound message: a text or an event."""
+
+    number: Annotated[int, Field(description="number of the item")]
+    time_ms: Annotated[int, Field(description="log time of the item, in milliseconds since 1970")]
+    text: Annotated[str, Field(description="from the owner; for an event, the request that it answers, or empty")]
+    is_admin: Annotated[bool, Field(description="the owner does not send it again")]
+    event: Annotated[responses.Event | None, Field(description="null for a text")]
+    recovery: Annotated[int, Field(description="grows with each takeover; with its sequence, it identifies the event")]
+    order_id: Annotated[int, Field(description="the order that a rejected cancel or amend names, or 0")]
+    order_status: Annotated[responses.names_of(OrderStatus) | None, Field(description="state of that order")]  # type: ignore[valid-type]
+    order_filled: Annotated[int, Field(description="lots that this order has traded")]
+
+
+class MailboxItemsResponse(f.Document):
+    """Up to 1,000 consecutive items, from `start` or else from `first`."""
+
+    index: f.Index
+    items: Annotated[list[MailboxItem], Field(description="the items")]
+    first: _First
+    next_out: _NextOut
+    attached_index: Annotated[int, Field(description="log index at which its owner has attached, or 0 without one")]
+
+
+async def get_items(call: Call[f.NoParameters, ItemsReading, None]) -> Response:
+    wanted = call.query
+    query = PackedItems(call.trader(wanted.trader), wanted.name, wanted.start)
+    page, index = await call.ask(query, wanted)
+    if page is None:
+        message = f"{query.trader} has no mailbox {query.name}"
+        raise ApiError(404, "unknown_mailbox", message, {INDEX_HEADER: str(index)}, index=index)
+    return read_at(index, **page._asdict() | {"items": _documents(page, wanted.start)})
+
+
+def _documents(page: MailboxPage, start: int) -> list[dict[str, Any]]:
+    documents = []
+    for number, data in enumerate(page.items, max(start, page.first)):
+        item, event, sequence = unpack_item(number, data)
+        document = item._asdict()
+        document["event"] = event and Raw(event_json(event, *sequence))
+        documents.append(document)
+    return documents
+
+
+async def list_mailboxes(call: Call[f.NoParameters, MailboxesReading, None]) -> Response:
+    named = call.query.trader
+    trader = (named or "") if call.principal.role.reads_everything else call.trader(named)
+    found, index = await call.ask(Mailboxes(trader), call.query)
+    return read_at(index, mailboxes=[*map(document_of, found)])
+
+
+async def drop_mailbox(call: Call[f.NoParameters, f.NoParameters, UnusedMailbox]) -> Response:
+    return await execute(call, DropMailbox(call.body.name, call.body.trader))
+
+
+MAILBOX_ROUTES = (
+    Route(
+        "GET",
+        "/v1/mailboxes",
+        "List the mailboxes, which keep the numbers and messages of FIX sessions",
+        list_mailboxes,
+        {200: MailboxesResponse},
+        roles=ACCOUNT_READERS,
+        query_model=MailboxesReading,
+    ),
+    Route(
+        "GET",
+        "/v1/mailbox_items",
+        "Get the items of a mailbox",
+        get_items,
+        {200: MailboxItemsResponse},
+        roles=ACCOUNT_READERS,
+        query_model=ItemsReading,
+        missing="The trader has no mailbox with this name.",
+    ),
+    Route(
+        "POST",
+        "/v1/mailboxes/drop",
+        "Remove a mailbox that has no owner",
+        drop_mailbox,
+        {200: responses.Executed},
+        roles=ADMINS,
+        body=UnusedMailbox,
+        keyed=True,
+        executes=True,
+    ),
+)

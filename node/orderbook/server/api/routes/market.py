@@ -1,0 +1,69 @@
+"""Handlers for market data: the book, fills and pairs. Only admins see the names of other traders."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from orderbook.book import Assets, Limits, Pairs, TopOfBook, to_json
+from orderbook.book.messages.raw_events import public
+from orderbook.book.reads.queries import KeptFills
+from orderbook.book.reads.visibility import private
+from orderbook.protocol import fields as f
+from orderbook.protocol.fields import NoParameters, PairPath, Reading
+from orderbook.server.api.http.access import Grant
+from orderbook.server.api.http.calls import Call, Response, document_of, read_at, unknown_pair
+from raftgroup.roles import Role
+from raftgroup.state_machine import RawEvent
+
+
+class BookReading(Reading):
+    depth: f.QueryDepth = 10
+
+
+class FillsReading(Reading):
+    pair: f.QueryPair | None = None
+    since: f.QuerySequence | None = None
+    limit: f.QueryLimit = 1000
+
+
+async def get_book(call: Call[PairPath, BookReading, None]) -> Response:
+    pair = call.path.pair
+    book, index = await call.ask(TopOfBook(pair, call.query.depth), call.query)
+    if book is None:
+        raise unknown_pair(pair, index)
+    return read_at(index, pair=pair, bids=book.bids, asks=book.asks)
+
+
+async def get_fills(call: Call[NoParameters, FillsReading, None]) -> Response:
+    """Return the latest fills. The group keeps a fixed number for each pair."""
+    query = call.query
+    since = None
+    if query.since is not None:
+        after, place = query.since.split(",")
+        since = (int(after), int(place))
+    found, at = await call.ask(KeptFills(query.pair, since), query)
+    call.check_pair(query.pair, at)
+    some = found.fills[: query.limit] if since is not None else found.fills[-query.limit :]
+    fills = [_fill(event, (index, ordinal), call.principal) for index, ordinal, event in some]
+    return read_at(at, fills=fills, more=len(found.fills) > len(some), gap=found.gap)
+
+
+async def list_pairs(call: Call[NoParameters, Reading, None]) -> Response:
+    pairs, index = await call.ask(Pairs(), call.query)
+    halted = call.group.machine.query(Limits()).halted  # the same state, because nothing was awaited
+    assets = call.group.machine.query(Assets())
+    decimals = {asset.asset: asset.decimals for asset in assets or ()}
+    accounts = "none" if assets is None else "spot"
+    return read_at(index, halted=halted, accounts=accounts, decimals=decimals, pairs=list(map(document_of, pairs)))
+
+
+def _fill(event: RawEvent, sequence: tuple[int, int], principal: Grant) -> dict[str, Any]:
+    """Return a fill as a document, without the trader names that the principal may not see."""
+    seen: RawEvent | None = event
+    if not principal.role.reads_everything:
+        own = private(event, principal.name) if principal.role == Role.WRITER else None
+        seen = own or public(event)
+    assert seen is not None  # fills are public
+    document = to_json(seen, sequence=sequence)
+    del document["event"]
+    return document

@@ -1,0 +1,186 @@
+"""The routes that open and close accounts, and list the whole venue. ``book.reads.lists`` explains the pages."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from pydantic import BeforeValidator, Field, StringConstraints
+
+from orderbook.book import Assets, CloseAccount, HasAccount, OpenAccount, OpenOrders, Traders
+from orderbook.book.messages.constants import MAX_TRADER
+from orderbook.book.reads.lists import MAX_PAGE, ORDER_CURSOR, TraderView
+from orderbook.protocol import fields as f
+from orderbook.protocol import responses
+from orderbook.protocol.strict import whole_number
+from orderbook.server.api.http.calls import Call, Response, Route, document_of, read_at
+from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.permissions import ACCOUNT_READERS, ADMINS, AUDITORS, WALLETS
+from orderbook.server.api.routes.accounts import ask_accounts
+from orderbook.server.api.routes.orders import create, execute
+from raftgroup.groups.member import Consistency, QueryResult
+from raftgroup.roles import Role
+
+_AFTER = "the `next` of the previous page"
+_Next = Annotated[
+    str | None,
+    Field(description="`after` for the next page, at any node; null at the end. A short or empty page is not the end"),
+]
+
+
+class Account(f.Document):
+    """The account of a trader. A repeat changes nothing, and its event has `is_new` false."""
+
+    trader: f.Name
+
+
+class AccountResponse(f.Document):
+    """An account exists from its opening or its first credit until it is closed, also while it is empty."""
+
+    index: f.Index
+    trader: f.Name
+    has_account: bool
+
+
+class _ListReading(f.Reading):
+    prefix: Annotated[str, Field(max_length=MAX_TRADER, description="only traders whose names begin with this")] = ""
+    limit: Annotated[
+        int, Field(ge=1, le=MAX_PAGE, description="maximum number of rows"), BeforeValidator(whole_number)
+    ] = 100
+
+
+class TradersReading(_ListReading):
+    suspended: Annotated[Literal["true", "false"], Field(description="true: only suspended traders")] = "false"
+    asset: Annotated[f.Asset | None, Field(description="only traders with a balance of this asset")] = None
+    after: Annotated[f.Name | None, Field(description=f"{_AFTER}, or any name")] = None
+
+
+class OpenOrdersReading(_ListReading):
+    pair: f.QueryPair | None = None
+    after: Annotated[Annotated[str, StringConstraints(pattern=ORDER_CURSOR)] | None, Field(description=_AFTER)] = None
+
+
+class Trader(f.Document):
+    """A trader with an account, orders, limits or a suspension."""
+
+    trader: f.Name
+    has_account: bool
+    open_orders: Annotated[int, Field(description="including waiting stops")]
+    suspension: responses.Suspension | None
+    balances: Annotated[list[responses.Balance], Field(description="those that are not 0, sorted by asset")]
+
+
+class TradersResponse(f.Document):
+    """A page of traders, sorted by the code points of their names."""
+
+    index: f.Index
+    traders: list[Trader]
+    next: _Next
+
+
+class OpenOrdersResponse(f.Document):
+    """A page of open orders and waiting stops, sorted by trader and then by arrival."""
+
+    index: f.Index
+    orders: list[responses.OrderState]
+    next: _Next
+
+
+async def open_account(call: Call[f.NoParameters, f.NoParameters, Account]) -> Response:
+    return await create(call, OpenAccount(call.body.trader))
+
+
+async def close_account(call: Call[f.NoParameters, f.NoParameters, Account]) -> Response:
+    return await execute(call, CloseAccount(call.body.trader))
+
+
+async def get_account(call: Call[f.NoParameters, f.TraderReading, None]) -> Response:
+    named = call.query.trader
+    trader = named if named and call.principal.role is Role.SERVICE else call.trader(named)
+    has_account, index = await ask_accounts(call, HasAccount(trader))
+    return read_at(index, trader=trader, has_account=has_account)
+
+
+async def list_traders(call: Call[f.NoParameters, TradersReading, None]) -> Response:
+    wanted = call.query
+    query = Traders(wanted.prefix, wanted.suspended == "true", wanted.asset, wanted.limit, wanted.after or "")
+    page, index = await _ask(call, query)
+    if wanted.asset and wanted.asset not in {each.asset for each in call.group.machine.query(Assets()) or ()}:
+        raise ApiError(404, "unknown_asset", f"the asset {wanted.asset} is not defined")
+    return read_at(index, traders=[*map(_trader_document, page.rows)], next=page.next)
+
+
+async def list_open_orders(call: Call[f.NoParameters, OpenOrdersReading, None]) -> Response:
+    wanted = call.query
+    page, index = await _ask(call, OpenOrders(wanted.prefix, wanted.pair, wanted.limit, wanted.after or ""))
+    call.check_pair(wanted.pair, index)
+    return read_at(index, orders=[*map(document_of, page.rows)], next=page.next)
+
+
+def _trader_document(row: TraderView) -> dict[str, Any]:
+    suspension = row.suspension and document_of(row.suspension)
+    return document_of(row) | {"suspension": suspension, "balances": [*map(document_of, row.balances)]}
+
+
+async def _ask(call: Call[Any, Any, Any], query: Traders | OpenOrders) -> QueryResult:
+    """Return a page. While the book is sorting new names, other requests run between its steps."""
+    page, index = await call.ask(query, call.query)
+    while page.next == query.after:
+        await call.node.turns.turn(call.principal.name)
+        page, index = await call.group.query(query, Consistency.WEAK, min_index=index)
+    return QueryResult(page, index)
+
+
+TRADER_ROUTES = (
+    Route(
+        "POST",
+        "/v1/accounts",
+        "Open an empty account",
+        open_account,
+        {200: responses.Executed, 201: responses.Executed},
+        roles=ADMINS,
+        body=Account,
+        keyed=True,
+        executes=True,
+    ),
+    Route(
+        "POST",
+        "/v1/accounts/close",
+        "Close an account that has no balance and no open order",
+        close_account,
+        {200: responses.Executed},
+        roles=ADMINS,
+        body=Account,
+        keyed=True,
+        executes=True,
+    ),
+    Route(
+        "GET",
+        "/v1/account",
+        "Find out whether a trader has an account",
+        get_account,
+        {200: AccountResponse},
+        roles=ACCOUNT_READERS | WALLETS,
+        query_model=f.TraderReading,
+        missing="The group has no accounts.",
+    ),
+    Route(
+        "GET",
+        "/v1/traders",
+        "List the traders with their balances and suspensions",
+        list_traders,
+        {200: TradersResponse},
+        roles=AUDITORS,
+        query_model=TradersReading,
+        missing="The asset is not defined.",
+    ),
+    Route(
+        "GET",
+        "/v1/open_orders",
+        "List the open orders and waiting stops of all traders",
+        list_open_orders,
+        {200: OpenOrdersResponse},
+        roles=AUDITORS,
+        query_model=OpenOrdersReading,
+        missing="The pair is not defined.",
+    ),
+)
