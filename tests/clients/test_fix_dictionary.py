@@ -7,6 +7,7 @@ import pytest
 from orderbook import Exchange
 from orderbook.addons.fix.codec import compose
 from orderbook.addons.fix.market_messages import Books, Subscription, rejection, security_list
+from orderbook.addons.fix.tags import MsgType, OrdType, Tag
 from orderbook.book import EventKind, Side
 from orderbook.protocol.market_data import BookSnapshot, Depth, LoggedEvent
 from support.fix.acceptance import SOURCE, standard_table
@@ -28,6 +29,21 @@ def test_each_documented_field_belongs_to_its_message_and_has_its_standard_name(
         layout = standard_table().layouts[type]
         allowed = {*layout.optional, *(tag for group in layout.groups.values() for tag in group)}
         assert {tag: field.name for tag, field in fields.items()} == {tag: names[tag] for tag in allowed & {*fields}}
+
+
+@pytest.mark.parametrize(
+    ("constants", "path", "name", "value"),
+    [
+        (Tag, "fields/field", "name", "number"),
+        (MsgType, "messages/message", "name", "msgtype"),
+        (OrdType, "fields/field[@name='OrdType']/value", "description", "enum"),
+    ],
+)
+def test_each_constant_has_its_standard_name(constants: type, path: str, name: str, value: str) -> None:
+    elements = ElementTree.parse(SOURCE / "spec/FIX44.xml").findall(path)
+    standard = {each.get(name).replace("_", "").upper(): each.get(value) for each in elements}
+    own = {key.replace("_", ""): str(code) for key, code in vars(constants).items() if key.isupper()}
+    assert own == {key: standard.get(key) for key in own}
 
 
 def test_market_data_is_valid_and_its_groups_have_the_standard_order() -> None:

@@ -71,7 +71,7 @@ def test_pure_packages_import_no_io(package: str) -> None:
 
 
 def test_the_session_layer_of_fix_imports_only_the_book() -> None:
-    layer = {f"orderbook.addons.fix.{name}" for name in ("codec", "fields", "outbound", "session")}
+    layer = {f"orderbook.addons.fix.{name}" for name in ("tags", "codec", "fields", "outbound", "session")}
     assert {layer_of(other) for module in layer for other in imported(module) - layer} == {"orderbook.book"}
 
 

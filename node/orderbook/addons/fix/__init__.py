@@ -3,6 +3,7 @@
 Begin with the docstring of ``session``. Only the modules of the second part have I/O.
 
 ===============  =====================================================================
+tags             the names of tags and message types
 codec            bytes to messages, and bodies to bytes
 fields           the table of accepted fields, its checks, and rejections
 outbound         numbered messages from the mailbox or from reserved numbers; resends

@@ -13,6 +13,8 @@ from calendar import monthrange, timegm
 from collections.abc import Iterable
 from functools import lru_cache
 
+from orderbook.addons.fix.tags import Tag, prefixes
+
 SOH = "\x01"
 VERSION = "FIX.4.4"
 MESSAGE_BYTES = 8 << 10
@@ -20,7 +22,16 @@ MESSAGE_BYTES = 8 << 10
 _START = "8=FIX"
 _HEAD = re.compile(r"8=FIX[^\x01]{0,8}\x019=([0-9]{1,9})\x01")
 _HEAD_BYTES = 26
-_TRAILER_BYTES = len("\x0110=000\x01")
+_FIRST_TAGS = (Tag.BEGIN_STRING, Tag.BODY_LENGTH, Tag.MSG_TYPE)
+_TRAILER = f"{SOH}{Tag.CHECK_SUM}="
+_TRAILER_BYTES = len(f"{_TRAILER}000{SOH}")
+# These pieces of an outbound message are formatted once, because each message needs them.
+_BEGINNING = f"{Tag.BEGIN_STRING}={VERSION}{SOH}{Tag.BODY_LENGTH}="
+[_TYPE] = prefixes(Tag.MSG_TYPE)
+_NUMBER, _SENDER, _TIME, _TARGET = (
+    SOH + each for each in prefixes(Tag.MSG_SEQ_NUM, Tag.SENDER_COMP_ID, Tag.SENDING_TIME, Tag.TARGET_COMP_ID)
+)
+_WITH_CHECKSUM = f"%b{Tag.CHECK_SUM}=%03d{SOH}".encode()
 _TAG = re.compile(r"\x01(-?[0-9]{1,9})=")
 _TIMESTAMP = re.compile(r"([0-9]{8})-([01][0-9]|2[0-3]):([0-5][0-9]):([0-5][0-9]|60)")
 _FRACTION = re.compile(r"\.(?:[0-9]{3}){1,3}")
@@ -48,12 +59,12 @@ class Message:
         tags, values = tuple(map(int, parts[1::2])), parts[2::2]
         if len(tags) != text.count(SOH) + 1 or not _LENGTHS.isdisjoint(tags):
             tags, values = _fields_with_data(SOH + text)
-        if tags[:3] != (8, 9, 35):
+        if tags[:3] != _FIRST_TAGS:
             raise Garbled("the first tags must be 8, 9 and 35")
         self.text, self.tags, self.values, self.type = text, tags, values, values[2]
         self._first = dict(zip(reversed(tags), reversed(values), strict=True))
         self.get = self._first.get
-        number = self._first.get(34, "")
+        number = self._first.get(Tag.MSG_SEQ_NUM, "")
         self.number = int(number) if is_count(number) else -1
 
     def __getitem__(self, tag: int) -> str:
@@ -112,20 +123,20 @@ class Decoder:
             return None
         end, limit = head.end() - 1 + int(head[1]), start + MESSAGE_BYTES
         # After a wrong BodyLength, the message extends to the next CheckSum.
-        trailer = text.find("\x0110=", end, limit - 4)
+        trailer = text.find(_TRAILER, end, limit - 4)
         if trailer < 0 and (end + _TRAILER_BYTES > limit or len(text) >= limit):
             raise TooLarge(f"a message may have at most {MESSAGE_BYTES} bytes")
         if trailer < 0 or trailer + _TRAILER_BYTES > len(text):
             return None
         fields = text[start:trailer]
-        if trailer != end or not text.startswith(_checksum(fields + SOH), trailer + 1):
+        if trailer != end or not text.startswith(_trailer(fields), trailer):
             self._at = trailer + 1
             raise Garbled("BodyLength or CheckSum is wrong")
         self._at = trailer + _TRAILER_BYTES
         return Message(fields)
 
     def _skip(self) -> None:
-        """Discard the input up to the next place at which a message may begin."""
+        """Discard the input up to the next position at which a message may begin."""
         text, start = self._text, self._at
         if len(text) - start < _HEAD_BYTES:
             return
@@ -134,21 +145,21 @@ class Decoder:
         raise Garbled("a message must begin with BeginString and BodyLength")
 
 
-def _checksum(text: str) -> str:
-    return f"10={sum(text.encode('latin-1', 'replace')) & 255:03}\x01"
+def _trailer(fields: str) -> str:
+    return f"{_TRAILER}{sum((fields + SOH).encode('latin-1', 'replace')) & 255:03}\x01"
 
 
 def compose(type: str, fields: Iterable[tuple[int, object]] = ()) -> str:
     """Return a body. Fields with the value None or "" are left out. Header fields must come first."""
-    return f"35={type}\x01" + "".join([f"{tag}={value}\x01" for tag, value in fields if value not in (None, "")])
+    return f"{_TYPE}{type}\x01" + "".join([f"{tag}={value}\x01" for tag, value in fields if value not in (None, "")])
 
 
 def encode(body: str, number: int, sender: str, target: str, time: str, header: str = "") -> bytes:
     """Return a whole message. ``header`` has further header fields. Characters outside of Latin-1 become "?"."""
     type, _, rest = body.partition(SOH)
-    fields = f"{type}\x0134={number}\x0149={sender}\x0152={time}\x0156={target}\x01{header}{rest}"
-    data = f"8={VERSION}\x019={len(fields)}\x01{fields}".encode("latin-1", "replace")
-    return b"%b10=%03d\x01" % (data, sum(data) & 255)
+    fields = f"{type}{_NUMBER}{number}{_SENDER}{sender}{_TIME}{time}{_TARGET}{target}\x01{header}{rest}"
+    data = f"{_BEGINNING}{len(fields)}\x01{fields}".encode("latin-1", "replace")
+    return _WITH_CHECKSUM % (data, sum(data) & 255)
 
 
 def timestamp(ms: int) -> str:

@@ -26,6 +26,7 @@ from orderbook.addons.fix.orders import DROP_COPY_TABLE, ORDERS_TABLE, OrderEntr
 from orderbook.addons.fix.pairs import Pairs
 from orderbook.addons.fix.reports import render
 from orderbook.addons.fix.session import Application, Session
+from orderbook.addons.fix.tags import MsgType, Tag
 from orderbook.addons.gateway.access import Access
 from orderbook.addons.gateway.keys import FixKey, SessionKind
 from orderbook.book import Command, MailboxItem, Orders, OrderState
@@ -37,6 +38,7 @@ from raftgroup.runtime import Runtime
 SLICE_BYTES = 16 << 10
 UNSENT_BYTES = 4 << 20
 LINGER_SECONDS = 2.0  # for the last bytes to a client
+_NEED_A_PAIR = (MsgType.NEW_ORDER_SINGLE, MsgType.ORDER_CANCEL_REPLACE_REQUEST, MsgType.ORDER_MASS_CANCEL_REQUEST)
 logger = logging.getLogger("orderbook.gateway")
 
 
@@ -158,7 +160,7 @@ class Connection(asyncio.Protocol):
             self.session.close("internal_error")
 
     def _admit(self, logon: Message) -> Application | str:
-        self.comp_id = logon[49]
+        self.comp_id = logon[Tag.SENDER_COMP_ID]
         key = self._shared.admit(self, logon)
         if isinstance(key, str):
             return key
@@ -195,9 +197,9 @@ class Connection(asyncio.Protocol):
             self._read = None
         if self._read is None and session.wanted is not None and self._blocked_since is None:
             self._read = session.wanted, self.start(self._read_items, session.wanted)
-        if self._is_reading != (has_room := not self._input and not session.is_full) and not transport.is_closing():
-            self._is_reading = has_room
-            (transport.resume_reading if has_room else transport.pause_reading)()
+        if self._is_reading != (has_space := not self._input and not session.is_full) and not transport.is_closing():
+            self._is_reading = has_space
+            (transport.resume_reading if has_space else transport.pause_reading)()
         if self._input and not session.is_full:
             self.wake()
 
@@ -257,15 +259,16 @@ class _Trading:
         self._entry = OrderEntry(shared.runtime, shared.pairs.listing, key.self_trade)
 
     def receive(self, message: Message) -> Iterable[Reply] | None:
-        pair = message.get(55) if message.type in ("D", "G", "q") else None
-        if message.type == "AF" or (pair is not None and not self._pairs.suffices_for_orders(pair)):
+        pair = message.get(Tag.SYMBOL) if message.type in _NEED_A_PAIR else None
+        lacks_pair = pair is not None and not self._pairs.suffices_for_orders(pair)
+        if lacks_pair or message.type == MsgType.ORDER_MASS_STATUS_REQUEST:
             self._connection.start(self._receive_later, message)
             return None
         return self._entry.translate(message)
 
     async def _receive_later(self, message: Message) -> None:
         connection, orders = self._connection, list[OrderState[int]]()
-        if message.type == "AF":
+        if message.type == MsgType.ORDER_MASS_STATUS_REQUEST:
             while connection.session.unanswered:  # the list must include the orders that were sent before
                 connection.is_settled.clear()
                 await connection.is_settled.wait()

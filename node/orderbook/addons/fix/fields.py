@@ -10,6 +10,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from orderbook.addons.fix.codec import Message, compose, is_count, milliseconds
+from orderbook.addons.fix.tags import MsgType, Tag
 
 
 class Reason(IntEnum):
@@ -75,13 +76,13 @@ _HEADER = Layout(
 _HEADER_TAGS = frozenset((*_HEADER.required, *_HEADER.optional, 627, *_HEADER.groups[627]))
 _SIGNATURE = (93, 89)
 ADMIN = {
-    "0": Layout((), (112,)),
-    "1": Layout((112,)),
-    "2": Layout((7, 16)),
-    "3": Layout((45,), (371, 372, 373, 58, 354, 355)),
-    "4": Layout((36,), (123,)),
-    "5": Layout((), (58, 354, 355)),
-    "A": Layout((98, 108), (95, 96, 141, 789, 383, 464, 553, 554), {384: (372, 385)}),
+    MsgType.HEARTBEAT: Layout((), (112,)),
+    MsgType.TEST_REQUEST: Layout((112,)),
+    MsgType.RESEND_REQUEST: Layout((7, 16)),
+    MsgType.REJECT: Layout((45,), (371, 372, 373, 58, 354, 355)),
+    MsgType.SEQUENCE_RESET: Layout((36,), (123,)),
+    MsgType.LOGOUT: Layout((), (58, 354, 355)),
+    MsgType.LOGON: Layout((98, 108), (95, 96, 141, 789, 383, 464, 553, 554), {384: (372, 385)}),
 }
 _SESSION_FORMATS = {
     **dict.fromkeys((7, 16, 36, 45, 108), COUNT),
@@ -92,6 +93,7 @@ _SESSION_FORMATS = {
 _MESSAGE_TYPE = re.compile(r"[0-9A-Za-z]|A[A-Z]|B[A-H]|U[0-9A-Za-z]{1,8}")
 _REVERSE_ROUTE = {115: 128, 116: 129, 144: 145, 128: 115, 129: 116, 145: 144}
 _CACHED_TAGS = 64
+_ECHOED_BYTES = 64
 
 
 class _Plan(NamedTuple):
@@ -161,21 +163,23 @@ def _entries(count: int) -> Format:
     return Format(lambda text: int(text) == count, Reason.INCORRECT_COUNT_OF_REPEATING_GROUP)
 
 
-def echoed(value: str, size: int = 64) -> str:
+def echoed(value: str, size: int = _ECHOED_BYTES) -> str:
     """Cut a client's value to ``size`` bytes of UTF-8, so that an answer with it fits into an item of the mailbox."""
     return value.encode()[:size].decode(errors="ignore")
 
 
 def reject(message: Message, problem: Problem) -> str:
     """Return the body of a Reject."""
-    return _answer("3", message, (371, problem.tag), (373, problem.reason.value), (58, problem))
+    reason = (Tag.SESSION_REJECT_REASON, problem.reason.value), (Tag.TEXT, problem)
+    return _answer(MsgType.REJECT, message, (Tag.REF_TAG_ID, problem.tag), *reason)
 
 
 def business_reject(message: Message, reason: int, text: str, reference: str | None = None) -> str:
     """Return the body of a BusinessMessageReject. ``reference`` is the id that the client gave its request."""
-    return _answer("j", message, (379, reference and echoed(reference)), (380, reason), (58, text))
+    id = Tag.BUSINESS_REJECT_REF_ID, reference and echoed(reference)
+    return _answer(MsgType.BUSINESS_MESSAGE_REJECT, message, id, (Tag.BUSINESS_REJECT_REASON, reason), (Tag.TEXT, text))
 
 
 def _answer(type: str, message: Message, *fields: tuple[int, object]) -> str:
     route = [(reverse, echoed(message.get(tag, ""))) for tag, reverse in _REVERSE_ROUTE.items()]
-    return compose(type, [*route, (45, message.number), (372, echoed(message.type)), *fields])
+    return compose(type, [*route, (Tag.REF_SEQ_NUM, message.number), (Tag.REF_MSG_TYPE, echoed(message.type)), *fields])

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 
 from orderbook.addons.fix.codec import Message
+from orderbook.addons.fix.tags import Tag
 from orderbook.addons.gateway.keys import FixKey, Keys
 from raftgroup.network.connection_slots import network_of
 
@@ -23,7 +24,7 @@ class Logons:
 
     def check(self, logon: Message, keys: Keys, address: str, now_ms: int) -> FixKey | str:
         """Return the key of a Logon from an IP address, or the reason to refuse it."""
-        if not isinstance(key := keys.named(logon[49]), FixKey):
+        if not isinstance(key := keys.named(logon[Tag.SENDER_COMP_ID]), FixKey):
             return "unknown_comp_id"
         if not key.allows(address):
             return "address_not_allowed"
@@ -32,7 +33,7 @@ class Logons:
         guesser = key.comp_id, network_of(address)
         if self._guesses[guesser] >= GUESSES:
             return "too_many_guesses"
-        if not key.has_password(logon.get(554, "")):
+        if not key.has_password(logon.get(Tag.PASSWORD, "")):
             self._guesses[guesser] += 1
             return "wrong_password"
         return "key_expired" if key.has_expired(now_ms) else key

@@ -15,6 +15,7 @@ from contextlib import aclosing, asynccontextmanager
 
 from orderbook.addons.fix.codec import Message
 from orderbook.addons.fix.market_messages import SUBSCRIBE, UNSUBSCRIBE, Books, Subscription, rejection, security_list
+from orderbook.addons.fix.tags import MsgType, Tag
 from orderbook.addons.gateway.market_feed import LISTING_EVENTS, RETRY_SECONDS, MarketFeed, read_books
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.pairs import Pair
@@ -151,15 +152,15 @@ class Subscriber:
             request = await self._requests.get()
             await self._market.feed.until_live(math.inf)
             pairs = self._market.books.pairs
-            if request.type == "x":
+            if request.type == MsgType.SECURITY_LIST_REQUEST:
                 async with self._pausing():
                     self.send(security_list(request, pairs))
             elif rejected := rejection(request, pairs, [each.id for each in self.subscriptions]):
                 self.send(rejected)
-            elif request[263] == UNSUBSCRIBE:
-                self.subscriptions = [each for each in self.subscriptions if each.id != request[262]]
+            elif request[Tag.SUBSCRIPTION_REQUEST_TYPE] == UNSUBSCRIBE:
+                self.subscriptions = [each for each in self.subscriptions if each.id != request[Tag.MD_REQ_ID]]
             else:
-                for pair in dict.fromkeys(request.all(55)):
+                for pair in dict.fromkeys(request.all(Tag.SYMBOL)):
                     async with self._pausing():
                         self._send_snapshot(request, pair)
 
@@ -176,8 +177,9 @@ class Subscriber:
         if pair not in books.pairs:
             self.disconnect("pair_lost")
             return
-        subscription = Subscription(request[262], pair, int(request[264]), frozenset(request.all(269)))
+        depth, types = int(request[Tag.MARKET_DEPTH]), frozenset(request.all(Tag.MD_ENTRY_TYPE))
+        subscription = Subscription(request[Tag.MD_REQ_ID], pair, depth, types)
         self.send(books.snapshot(subscription))
         self.send(books.status(subscription))
-        if request[263] == SUBSCRIBE:
+        if request[Tag.SUBSCRIPTION_REQUEST_TYPE] == SUBSCRIBE:
             self.subscriptions.append(subscription)

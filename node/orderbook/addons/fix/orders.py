@@ -14,6 +14,7 @@ from orderbook.addons.fix.codec import Message, milliseconds
 from orderbook.addons.fix.fields import CHARACTER, DECIMAL, TIMESTAMP, Layout, Table, business_reject, one_of
 from orderbook.addons.fix.reports import NO_ORDER, SIDES, TIMES_IN_FORCE, Request, printable, rejection
 from orderbook.addons.fix.session import Execute
+from orderbook.addons.fix.tags import MsgType, OrdType, Tag
 from orderbook.book import (
     AmendOrder,
     CancelAll,
@@ -32,11 +33,23 @@ from orderbook.client.pairs import Listing, Pair, Step
 from raftgroup.runtime import Runtime
 
 STALE_MS = 30_000
-REQUEST_BYTES = 180  # leaves room for the symbol and the counts of a mass status
+REQUEST_BYTES = 180  # leaves space for the symbol and the counts of a mass status
 _DAY_MS = 86_400_000
 _SIDES = {code: side for side, code in SIDES.items()}
 _TIMES_IN_FORCE = {code: time_in_force for time_in_force, code in TIMES_IN_FORCE.items()}
-_REFERENCES = {"q": 530, "AF": 584, "H": 790}
+_DAY, _GOOD_TILL_DATE = "0", TIMES_IN_FORCE[TimeInForce.GTD]
+_RESTING = (_DAY, TIMES_IN_FORCE[TimeInForce.GTC], _GOOD_TILL_DATE)
+_LIMITS = (OrdType.LIMIT, OrdType.STOP_LIMIT)
+_STOPS = (OrdType.STOP, OrdType.STOP_LIMIT, OrdType.MARKET_IF_TOUCHED)
+_ONE_PAIR, _ALL_ORDERS = "1", "7"  # MassCancelRequestType and MassStatusReqType
+_POST_ONLY = "6"  # ExecInst
+_ID_BITS = 96
+_WITH_TERMS = (MsgType.NEW_ORDER_SINGLE, MsgType.ORDER_CANCEL_REPLACE_REQUEST)
+_REFERENCES = {
+    MsgType.ORDER_MASS_CANCEL_REQUEST: Tag.MASS_CANCEL_REQUEST_TYPE,
+    MsgType.ORDER_MASS_STATUS_REQUEST: Tag.MASS_STATUS_REQ_ID,
+    MsgType.ORDER_STATUS_REQUEST: Tag.ORD_STATUS_REQ_ID,
+}
 UNSUPPORTED_TAGS = {
     110: "MinQty",
     168: "EffectiveTime",
@@ -57,12 +70,15 @@ _FORMATS = {
     530: one_of(*"1234567"),
     585: one_of(*"12345678"),
 }
-_STATUS = {"H": Layout((11, 54, 55), (37, 790)), "AF": Layout((584, 585))}
+_STATUS = {
+    MsgType.ORDER_STATUS_REQUEST: Layout((11, 54, 55), (37, 790)),
+    MsgType.ORDER_MASS_STATUS_REQUEST: Layout((584, 585)),
+}
 _TRADING = {
-    "D": Layout((11, 54, 55, 40), (38, 152, 15, 44, 99, 59, 126, 18, 111, 60)),
-    "F": Layout((11, 41), (37, 60)),
-    "G": Layout((11, 41, 55), (37, 54, 38, 15, 44, 40, 59, 18, 60)),
-    "q": Layout((11, 530), (55, 54, 60)),
+    MsgType.NEW_ORDER_SINGLE: Layout((11, 54, 55, 40), (38, 152, 15, 44, 99, 59, 126, 18, 111, 60)),
+    MsgType.ORDER_CANCEL_REQUEST: Layout((11, 41), (37, 60)),
+    MsgType.ORDER_CANCEL_REPLACE_REQUEST: Layout((11, 41, 55), (37, 54, 38, 15, 44, 40, 59, 18, 60)),
+    MsgType.ORDER_MASS_CANCEL_REQUEST: Layout((11, 530), (55, 54, 60)),
 }
 ORDERS_TABLE = Table(_FORMATS, _STATUS | _TRADING)
 DROP_COPY_TABLE = Table(_FORMATS, _STATUS)
@@ -88,24 +104,25 @@ class OrderEntry:
         packed = request.packed()
         if len(packed.encode()) > REQUEST_BYTES:
             return [business_reject(message, 0, f"ids, Symbol and OrderQty may have {REQUEST_BYTES} bytes in total")]
-        if message.type in ("D", "G") and message.get(97) == "Y":
+        if message.type in _WITH_TERMS and message.get(Tag.POSS_RESEND) == "Y":
             text = "an order with PossResend is not executed; ask for its status with H"
             return [business_reject(message, 0, text, request.client_id)]
         try:
-            if message.type == "AF":
-                if message[585] != "7":
+            if message.type == MsgType.ORDER_MASS_STATUS_REQUEST:
+                if message[Tag.MASS_STATUS_REQ_TYPE] != _ALL_ORDERS:
                     raise _Invalid("unsupported: MassStatusReqType (585) must be 7")
                 return self._mass_status(request, open_orders)
             return [Execute(self._command(message), packed)]
         except _Invalid as error:
-            if message.type != "G":
+            if message.type != MsgType.ORDER_CANCEL_REPLACE_REQUEST:
                 return [self._rejection(request, str(error))]
             # The answer needs the status of the order. With "rejected", the client would take the order for ended.
             packed = request._replace(problem=printable(str(error))).packed()
-            return [Execute(ReportOrder(_order_id(message, 41)), packed.encode()[:MAX_REQUEST].decode())]
+            status = ReportOrder(_order_id(message, Tag.ORIG_CL_ORD_ID))
+            return [Execute(status, packed.encode()[:MAX_REQUEST].decode())]
 
     def _rejection(self, request: Request, text: str) -> str:
-        return rejection(request, text, f"r-{self._runtime.random.getrandbits(96):024x}", self._runtime.wall_ms())
+        return rejection(request, text, f"r-{self._runtime.random.getrandbits(_ID_BITS):024x}", self._runtime.wall_ms())
 
     def _mass_status(self, request: Request, orders: Sequence[OrderState[int]]) -> Iterator[Reply]:
         if not orders:
@@ -116,92 +133,94 @@ class OrderEntry:
             yield Execute(ReportOrder(order.id), each.packed())
 
     def _command(self, message: Message) -> Command:
-        if message.type == "F":
-            return CancelOrder(_order_id(message, 41))
-        if message.type == "H":
-            return ReportOrder(_order_id(message, 11))
-        if message.type == "q":
-            if message[530] not in "17" or 54 in message:
+        if message.type == MsgType.ORDER_CANCEL_REQUEST:
+            return CancelOrder(_order_id(message, Tag.ORIG_CL_ORD_ID))
+        if message.type == MsgType.ORDER_STATUS_REQUEST:
+            return ReportOrder(_order_id(message, Tag.CL_ORD_ID))
+        if message.type == MsgType.ORDER_MASS_CANCEL_REQUEST:
+            scope = message[Tag.MASS_CANCEL_REQUEST_TYPE]
+            if scope not in (_ONE_PAIR, _ALL_ORDERS) or Tag.SIDE in message:
                 raise _Invalid("unsupported: MassCancelRequestType (530) must be 1 or 7, without a Side (54)")
-            return CancelAll(pair=self._pair(message).name if message[530] == "1" else None)
-        if 122 in message and self._runtime.wall_ms() - (milliseconds(message[122]) or 0) > STALE_MS:
+            return CancelAll(pair=self._pair(message).name if scope == _ONE_PAIR else None)
+        first_sent = message.get(Tag.ORIG_SENDING_TIME)
+        if first_sent is not None and self._runtime.wall_ms() - (milliseconds(first_sent) or 0) > STALE_MS:
             raise _Invalid(f"stale_order: OrigSendingTime (122) is more than {STALE_MS // 1000} s old")
         pair = self._pair(message)
         _check_terms(message, pair)
-        price = _steps(pair.tick, message.get(44), "invalid_price", "Price")
-        quantity = _steps(pair.lot, message.get(38), "invalid_quantity", "OrderQty")
-        if message.type == "G":
-            id, side = _order_id(message, 41), _SIDES.get(message.get(54, ""))
-            return AmendOrder(id, price, quantity, "", False, message[11], pair.name, pair.revision, side)
+        price = _steps(pair.tick, message.get(Tag.PRICE), "invalid_price", "Price")
+        quantity = _steps(pair.lot, message.get(Tag.ORDER_QTY), "invalid_quantity", "OrderQty")
+        if message.type == MsgType.ORDER_CANCEL_REPLACE_REQUEST:
+            id, side = _order_id(message, Tag.ORIG_CL_ORD_ID), _SIDES.get(message.get(Tag.SIDE, ""))
+            return AmendOrder(id, price, quantity, "", False, message[Tag.CL_ORD_ID], pair.name, pair.revision, side)
         return PlaceOrder(self._order(message, pair, price, quantity))
 
     def _pair(self, message: Message) -> Pair:
-        if (pair := self._listing.pairs.get(message.get(55, ""))) is None:
+        if (pair := self._listing.pairs.get(message.get(Tag.SYMBOL, ""))) is None:
             raise _Invalid("unknown_pair: Symbol (55) must be the name of a pair, such as ETH/USDC")
         return pair
 
     def _order(self, message: Message, pair: Pair, price: int | None, quantity: int | None) -> Order:
-        get, type = message.get, message[40]
-        if type not in "1234J":
+        get, type = message.get, message[Tag.ORD_TYPE]
+        is_limit, is_stop = type in _LIMITS, type in _STOPS
+        if not (is_limit or is_stop or type == OrdType.MARKET):
             raise _Invalid("unsupported: OrdType (40) must be 1, 2, 3, 4 or J")
-        is_limit, is_stop = type in "24", type in "34J"
         if is_limit and price is None:
             raise _Invalid("invalid_price: this OrdType needs Price (44)")
-        if is_stop != _is_set(message, 99):
+        if is_stop != _is_set(message, Tag.STOP_PX):
             raise _Invalid("invalid_trigger: StopPx (99) is required with OrdType 3, 4 and J, and allowed only there")
-        funds = _steps(pair.quote_unit, get(152), "invalid_funds", "CashOrderQty")
+        funds = _steps(pair.quote_unit, get(Tag.CASH_ORDER_QTY), "invalid_funds", "CashOrderQty")
         if (quantity is None) == (funds is None):
             raise _Invalid("invalid_quantity: an order needs either OrderQty (38) or CashOrderQty (152)")
         time_in_force, expires = self._lifetime(message)
         return Order(
             None,
             pair.name,
-            _SIDES[message[54]],
+            _SIDES[message[Tag.SIDE]],
             price if is_limit else None,
             quantity or 0,
             type=OrderType.LIMIT if is_limit else OrderType.MARKET,
             time_in_force=time_in_force,
             expires=expires,
-            post_only=18 in message,
+            post_only=Tag.EXEC_INST in message,
             self_trade=self._self_trade,
-            client_order_id=message[11],
-            display=_steps(pair.lot, get(111), "invalid_display", "MaxFloor"),
+            client_order_id=message[Tag.CL_ORD_ID],
+            display=_steps(pair.lot, get(Tag.MAX_FLOOR), "invalid_display", "MaxFloor"),
             funds=funds,
             worst_price=None if is_limit else price,
-            trigger_price=_steps(pair.tick, get(99), "invalid_trigger", "StopPx") if is_stop else None,
-            take_profit=type == "J",
+            trigger_price=_steps(pair.tick, get(Tag.STOP_PX), "invalid_trigger", "StopPx") if is_stop else None,
+            take_profit=type == OrdType.MARKET_IF_TOUCHED,
             revision=pair.revision,
         )
 
     def _lifetime(self, message: Message) -> tuple[TimeInForce, int | None]:
-        code = message.get(59, "0")
-        if (code == "6") != (126 in message):
+        code = message.get(Tag.TIME_IN_FORCE, _DAY)
+        if (code == _GOOD_TILL_DATE) != (Tag.EXPIRE_TIME in message):
             raise _Invalid("invalid_expiry: ExpireTime (126) is required with TimeInForce 6, and allowed only there")
-        if code == "0":
-            if message[40] == "1":
+        if code == _DAY:
+            if message[Tag.ORD_TYPE] == OrdType.MARKET:
                 return TimeInForce.GTC, None
             return TimeInForce.GTD, (self._runtime.wall_ms() // _DAY_MS + 1) * _DAY_MS
         if code not in _TIMES_IN_FORCE:
             raise _Invalid("unsupported: TimeInForce (59) must be 0, 1, 3, 4 or 6")
-        return _TIMES_IN_FORCE[code], milliseconds(message[126]) if code == "6" else None
+        return _TIMES_IN_FORCE[code], milliseconds(message[Tag.EXPIRE_TIME]) if code == _GOOD_TILL_DATE else None
 
 
 def _check_terms(message: Message, pair: Pair) -> None:
     """Reject what a new order or a replacement asks for, if the book would do something else."""
     get = message.get
-    if get(54, "1") not in _SIDES:
+    if get(Tag.SIDE, "1") not in _SIDES:
         raise _Invalid("unsupported: Side (54) must be 1 or 2")
     for tag, name in UNSUPPORTED_TAGS.items():
-        if tag in message and _is_set(message, tag):
+        if get(tag) and _is_set(message, tag):
             raise _Invalid(f"unsupported: {name} ({tag}) is not offered")
-    if get(18, "6") != "6":
+    if get(Tag.EXEC_INST, _POST_ONLY) != _POST_ONLY:
         raise _Invalid("unsupported: ExecInst (18) must be 6, or absent")
-    asset = pair.quote if 152 in message else pair.base
-    if get(15, asset) != asset:  # at other venues, it selects the asset of OrderQty
+    asset = pair.quote if Tag.CASH_ORDER_QTY in message else pair.base
+    if get(Tag.CURRENCY, asset) != asset:  # at other venues, it selects the asset of OrderQty
         raise _Invalid(f"unsupported: Currency (15) must be {asset}, the asset of the order's size, or absent")
-    if message.type == "G":
-        is_resting_limit = get(40, "2") == "2" and get(59, "0") in "016" and not _is_set(message, 99)
-        if not is_resting_limit or 152 in message:
+    if message.type == MsgType.ORDER_CANCEL_REPLACE_REQUEST:
+        is_limit = get(Tag.ORD_TYPE, OrdType.LIMIT) == OrdType.LIMIT and not _is_set(message, Tag.STOP_PX)
+        if not is_limit or get(Tag.TIME_IN_FORCE, _DAY) not in _RESTING or Tag.CASH_ORDER_QTY in message:
             raise _Invalid("unsupported: a replacement can change only OrderQty (38) and Price (44) of a limit order")
 
 
@@ -212,19 +231,19 @@ def _is_set(message: Message, tag: int) -> bool:
 
 def _request_of(message: Message) -> Request:
     get, type = message.get, message.type
-    if type == "D":
-        return Request(type, message[11], message[55], message[54], get(38, ""))
-    if type in ("F", "G"):
-        return Request(type, message[11], original_id=message[41])
+    if type == MsgType.NEW_ORDER_SINGLE:
+        return Request(type, message[Tag.CL_ORD_ID], message[Tag.SYMBOL], message[Tag.SIDE], get(Tag.ORDER_QTY, ""))
+    if type in (MsgType.ORDER_CANCEL_REQUEST, MsgType.ORDER_CANCEL_REPLACE_REQUEST):
+        return Request(type, message[Tag.CL_ORD_ID], original_id=message[Tag.ORIG_CL_ORD_ID])
     reference = get(_REFERENCES[type], "")
-    if type == "AF":
+    if type == MsgType.ORDER_MASS_STATUS_REQUEST:
         return Request(type, reference=reference)
-    return Request(type, message[11], get(55, ""), get(54, ""), reference=reference)
+    return Request(type, message[Tag.CL_ORD_ID], get(Tag.SYMBOL, ""), get(Tag.SIDE, ""), reference=reference)
 
 
 def _order_id(message: Message, client_id_tag: int) -> int | str:
     """Return OrderID, or else a client order id. An invalid OrderID is 0, which the book rejects."""
-    text = message.get(37, NO_ORDER)
+    text = message.get(Tag.ORDER_ID, NO_ORDER)
     if text == NO_ORDER:
         return message[client_id_tag]
     return int(text) if text.isdecimal() and len(text) <= 16 else 0

@@ -12,10 +12,12 @@ from collections.abc import Callable
 from typing import Protocol
 
 from orderbook.addons.fix.codec import SOH, compose, encode, timestamp
+from orderbook.addons.fix.tags import MsgType, Tag, prefixes
 from orderbook.book import Append, Command, MailboxChanged, MailboxItem, MailboxPage
 
 RESERVED_NUMBERS = 10_000
-_LOGOUT = compose("5")
+_LOGOUT = compose(MsgType.LOGOUT)
+_DUPLICATE, _ORIGINAL_TIME, _RESEND = prefixes(Tag.POSS_DUP_FLAG, Tag.ORIG_SENDING_TIME, Tag.POSS_RESEND)
 
 
 class Clock(Protocol):
@@ -60,14 +62,14 @@ class Writer:
     def rewrite(self, body: str, number: int, original_ms: int | None = None) -> None:
         """Write a possible duplicate. Clients reject an OrigSendingTime after the SendingTime."""
         now = self._clock.wall_ms()
-        header = f"43=Y{SOH}122={timestamp(min(original_ms or now, now))}{SOH}"
+        header = f"{_DUPLICATE}Y{SOH}{_ORIGINAL_TIME}{timestamp(min(original_ms or now, now))}{SOH}"
         self.messages.append(encode(body, number, self._sender, self.target, timestamp(now), header))
         self.counts["resent"] += 1
 
     def fill_gap(self, first: int, end: int) -> None:
         """Skip the numbers from ``first`` to before ``end``, if there are any."""
         if first < end:
-            self.rewrite(compose("4", [(123, "Y"), (36, end)]), first)
+            self.rewrite(compose(MsgType.SEQUENCE_RESET, [(Tag.GAP_FILL_FLAG, "Y"), (Tag.NEW_SEQ_NO, end)]), first)
 
     def take(self) -> bytes:
         messages, self.messages = self.messages, []
@@ -154,7 +156,7 @@ class MailboxOutbox(Outbox):
             self.sent = item.number
             if not (is_renumbered and item.is_admin):
                 writer.fill_gap(gap, item.number)
-                writer.write(self._body(item), item.number, f"97=Y{SOH}" if is_renumbered else "")
+                writer.write(self._body(item), item.number, f"{_RESEND}Y{SOH}" if is_renumbered else "")
                 gap = item.number + 1
                 if writer.has_logged_out:
                     break
@@ -177,7 +179,8 @@ class MailboxOutbox(Outbox):
     def _report_loss(self, first: int, end: int, write: Callable[[str, int], None]) -> None:
         """The News has the first number. The client may have queued a message with the last, and would ignore it."""
         text = f"messages {first} to {end - 1} are no longer stored; request the status of your orders"
-        write(compose("B", [(148, "messages_dropped"), (33, 1), (58, text)]), first)
+        fields = (Tag.HEADLINE, "messages_dropped"), (Tag.NO_LINES_OF_TEXT, 1), (Tag.TEXT, text)
+        write(compose(MsgType.NEWS, fields), first)
         self._writer.fill_gap(first + 1, end)
         self._writer.counts["dropped"] += end - first
 

@@ -1,7 +1,8 @@
 """The messages for the items of a mailbox, and the gateway's own rejections. This module has no I/O and no clock.
 
 A message depends only on its item and its pair, so every gateway resends the same one. It has only fields that FIX 4.4
-defines for its type. A comment after a constant is its tag.
+defines for its type. ``_execution_report``, ``_terms`` and ``_references`` are the template of a report, in which the
+tags are numbers.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from orderbook.addons.fix.codec import SOH, compose, timestamp
+from orderbook.addons.fix.tags import MsgType, OrdType, Tag
 from orderbook.book import (
     CancelledAll,
     Execution,
@@ -24,15 +26,18 @@ from orderbook.book import (
 )
 from orderbook.client.pairs import EXACT, Listing, Pair, Step, plain
 
-SIDES = {Side.BID: "1", Side.ASK: "2"}  # 54
-TIMES_IN_FORCE = {TimeInForce.GTC: "1", TimeInForce.IOC: "3", TimeInForce.FOK: "4", TimeInForce.GTD: "6"}  # 59
-NO_ORDER = "NONE"  # 37
-TEXT_CHARACTERS = 400  # 58
+SIDES = {Side.BID: "1", Side.ASK: "2"}
+TIMES_IN_FORCE = {TimeInForce.GTC: "1", TimeInForce.IOC: "3", TimeInForce.FOK: "4", TimeInForce.GTD: "6"}
+NO_ORDER = "NONE"  # OrderID
+TEXT_CHARACTERS = 400
 _AVERAGE_PLACES = 8  # more than the tick has
-_ENDED = {OrderStatus.FILLED: "2", OrderStatus.CANCELLED: "4", OrderStatus.EXPIRED: "C"}  # 39
+_ENDED = {OrderStatus.FILLED: "2", OrderStatus.CANCELLED: "4", OrderStatus.EXPIRED: "C"}  # OrdStatus
+_REJECTED = "8"  # OrdStatus and ExecType
+_UNDISCLOSED = "7"  # Side
+_OTHER = 99  # OrdRejReason and CxlRejReason
 _RESTATED = "D\x01378=99"  # FIX 4.4 has no ExecType for a trigger
-_EXEC_TYPES = {Execution.NEW: "0", Execution.TRADE: "F", Execution.STATUS: "I", Execution.AMENDED: "D\x01378=5"}  # 150
-_ENDINGS = {OrderStatus.CANCELLED: "4", OrderStatus.EXPIRED: "C"}  # 150
+_EXEC_TYPES = {Execution.NEW: "0", Execution.TRADE: "F", Execution.STATUS: "I", Execution.AMENDED: "D\x01378=5"}
+_ENDINGS = {OrderStatus.CANCELLED: "4", OrderStatus.EXPIRED: "C"}  # ExecType
 
 
 def _codes(reasons: dict[int, str]) -> dict[str, int]:
@@ -40,7 +45,7 @@ def _codes(reasons: dict[int, str]) -> dict[str, int]:
 
 
 # The reasons are those of the book, and the gateway's own: stale_order and unsupported.
-ORDER_REJECTIONS = _codes(  # 103
+ORDER_REJECTIONS = _codes(  # OrdRejReason
     {
         1: "unknown_pair invalid_pair pair_delisted",
         2: "halted pair_halted awaits_resume",
@@ -54,23 +59,23 @@ ORDER_REJECTIONS = _codes(  # 103
         13: "invalid_quantity quantity_below_limit invalid_display invalid_funds",
     }
 )
-CANCEL_REJECTIONS = _codes({1: "unknown_order invalid_id not_owner", 6: "duplicate_client_order_id"})  # 102
-# 532. Its value 99 is never sent, because common dictionaries declare the field as one character.
+CANCEL_REJECTIONS = _codes({1: "unknown_order invalid_id not_owner", 6: "duplicate_client_order_id"})  # CxlRejReason
+# The MassCancelRejectReason 99 is never sent, because common dictionaries declare the field as one character.
 MASS_CANCEL_REJECTIONS = _codes({0: "unsupported", 1: "unknown_pair invalid_pair"})
 
 
 class Request(NamedTuple):
     """What an answer repeats of the client's message. The mailbox keeps it with the answer."""
 
-    type: str = ""  # 35
-    client_id: str = ""  # 11
-    symbol: str = ""  # 55
-    side: str = ""  # 54
-    quantity: str = ""  # 38
-    original_id: str = ""  # 41
-    reference: str = ""  # 530, 584 or 790
-    total: str = ""  # 911
-    is_last: str = ""  # 912
+    type: str = ""  # MsgType
+    client_id: str = ""  # ClOrdID
+    symbol: str = ""
+    side: str = ""
+    quantity: str = ""  # OrderQty
+    original_id: str = ""  # OrigClOrdID
+    reference: str = ""  # MassCancelRequestType, MassStatusReqID or OrdStatusReqID
+    total: str = ""  # TotNumReports
+    is_last: str = ""  # LastRptRequested
     problem: str = ""  # why the gateway rejects a replacement
 
     def packed(self) -> str:
@@ -83,11 +88,18 @@ def render(item: MailboxItem, listing: Listing) -> str:
     assert isinstance(event, (Report, Rejected, CancelledAll))
     id = f"{item.recovery}-{event.sequence[0]}-{event.sequence[1]}"
     if isinstance(event, CancelledAll):
-        fields = (11, request.client_id), (37, id), (530, request.reference), (531, request.reference)
-        count = None if event.more else event.orders
-        return compose("r", [*fields, (533, count), (55, event.pair), (60, timestamp(item.time_ms))])
+        fields = [
+            (Tag.CL_ORD_ID, request.client_id),
+            (Tag.ORDER_ID, id),
+            (Tag.MASS_CANCEL_REQUEST_TYPE, request.reference),
+            (Tag.MASS_CANCEL_RESPONSE, request.reference),
+            (Tag.TOTAL_AFFECTED_ORDERS, None if event.more else event.orders),
+            (Tag.SYMBOL, event.pair),
+            (Tag.TRANSACT_TIME, timestamp(item.time_ms)),
+        ]
+        return compose(MsgType.ORDER_MASS_CANCEL_REPORT, fields)
     if isinstance(event, Rejected):
-        status = _status(item.order_status, item.order_filled) if item.order_status else "8"
+        status = _status(item.order_status, item.order_filled) if item.order_status else _REJECTED
         text = request.problem or _explanation(event, listing)
         return rejection(request, text, id, item.time_ms, item.order_id, status)
     if request.problem:
@@ -97,26 +109,32 @@ def render(item: MailboxItem, listing: Listing) -> str:
     return _execution_report(event, listing.pairs[event.pair], request, id)
 
 
-def rejection(request: Request, text: str, id: str, time_ms: int, order_id: int = 0, status: str = "8") -> str:
+def rejection(request: Request, text: str, id: str, time_ms: int, order_id: int = 0, status: str = _REJECTED) -> str:
     """Return the answer to a rejected request. ``text`` begins with the reason, and a colon if more follows."""
-    reason = text.partition(":")[0]
-    ids = (11, request.client_id), (37, id if request.type == "q" else order_id or NO_ORDER)
-    end = (60, timestamp(time_ms)), (58, printable(text))
-    if request.type == "q":
-        response = (530, request.reference), (531, 0), (532, MASS_CANCEL_REJECTIONS.get(reason))
-        return compose("r", [*ids, *response, (55, request.symbol), *end])
-    if request.type in ("F", "G"):
-        code = CANCEL_REJECTIONS.get(reason, 99)
+    reason, is_mass_cancel = text.partition(":")[0], request.type == MsgType.ORDER_MASS_CANCEL_REQUEST
+    fields: list[tuple[int, object]] = [(Tag.CL_ORD_ID, request.client_id)]
+    fields += [(Tag.ORDER_ID, id if is_mass_cancel else order_id or NO_ORDER)]
+    end = [(Tag.TRANSACT_TIME, timestamp(time_ms)), (Tag.TEXT, printable(text))]
+    if is_mass_cancel:
+        fields += [(Tag.MASS_CANCEL_REQUEST_TYPE, request.reference), (Tag.MASS_CANCEL_RESPONSE, 0)]
+        fields += [(Tag.MASS_CANCEL_REJECT_REASON, MASS_CANCEL_REJECTIONS.get(reason)), (Tag.SYMBOL, request.symbol)]
+        return compose(MsgType.ORDER_MASS_CANCEL_REPORT, [*fields, *end])
+    if request.type in (MsgType.ORDER_CANCEL_REQUEST, MsgType.ORDER_CANCEL_REPLACE_REQUEST):
+        code = CANCEL_REJECTIONS.get(reason, _OTHER)
         is_too_late = code == 1 and status in _ENDED.values()
-        response = (39, status), (434, 1 if request.type == "F" else 2), (102, 0 if is_too_late else code)
-        return compose("9", [*ids, (41, request.original_id), *response, *end])
-    order = (55, request.symbol or "[N/A]"), (54, request.side or 7), (38, request.quantity), (151, 0), (14, 0), (6, 0)
-    outcome = (17, id), (150, 8 if request.type == "D" else "I"), (39, 8), (103, ORDER_REJECTIONS.get(reason, 99))
-    return compose("8", [*ids, *outcome, *order, *end]) + _references(request)
+        fields += [(Tag.ORIG_CL_ORD_ID, request.original_id), (Tag.ORD_STATUS, status)]
+        fields += [(Tag.CXL_REJ_RESPONSE_TO, 1 if request.type == MsgType.ORDER_CANCEL_REQUEST else 2)]
+        return compose(MsgType.ORDER_CANCEL_REJECT, [*fields, (Tag.CXL_REJ_REASON, 0 if is_too_late else code), *end])
+    exec_type = _REJECTED if request.type == MsgType.NEW_ORDER_SINGLE else _EXEC_TYPES[Execution.STATUS]
+    fields += [(Tag.EXEC_ID, id), (Tag.EXEC_TYPE, exec_type), (Tag.ORD_STATUS, _REJECTED)]
+    fields += [(Tag.ORD_REJ_REASON, ORDER_REJECTIONS.get(reason, _OTHER)), (Tag.SYMBOL, request.symbol or "[N/A]")]
+    fields += [(Tag.SIDE, request.side or _UNDISCLOSED), (Tag.ORDER_QTY, request.quantity)]
+    fields += [(Tag.LEAVES_QTY, 0), (Tag.CUM_QTY, 0), (Tag.AVG_PX, 0)]
+    return compose(MsgType.EXECUTION_REPORT, [*fields, *end]) + _references(request)
 
 
 def printable(text: str) -> str:
-    """Return a text for the field 58. It may come from a client or an administrator."""
+    """Return a text for the field Text. It may come from a client or an administrator."""
     return "".join(character if " " <= character <= "~" else "?" for character in text[:TEXT_CHARACTERS])
 
 
@@ -132,10 +150,11 @@ def _status(status: OrderStatus, filled: int) -> str:
 
 def _references(request: Request) -> str:
     """Return the fields that connect a status to its request."""
-    if request.type == "AF":
+    if request.type == MsgType.ORDER_MASS_STATUS_REQUEST:
         counts = f"911={request.total}\x01912={request.is_last}\x01" if request.total else ""
         return f"584={request.reference}\x01{counts}"
-    return f"790={request.reference}\x01" if request.type == "H" and request.reference else ""
+    is_status = request.type == MsgType.ORDER_STATUS_REQUEST
+    return f"790={request.reference}\x01" if is_status and request.reference else ""
 
 
 @lru_cache(1 << 14)
@@ -149,7 +168,8 @@ def _execution_report(report: Report[int], pair: Pair, request: Request, id: str
     if execution is Execution.ENDED:
         exec_type = _ENDINGS.get(report.status, _RESTATED)
     else:
-        exec_type = "5" if request.type == "G" else _EXEC_TYPES.get(execution, _RESTATED)
+        is_replacement = request.type == MsgType.ORDER_CANCEL_REPLACE_REQUEST
+        exec_type = "5" if is_replacement else _EXEC_TYPES.get(execution, _RESTATED)
     status = _ENDED.get(report.status)
     body = (
         f"35=8\x0137={report.order_id}\x0117={id}\x01150={exec_type}\x0139={status or int(report.filled > 0)}\x01"
@@ -175,7 +195,7 @@ def _execution_report(report: Report[int], pair: Pair, request: Request, id: str
 
 def _terms(report: Report[int], pair: Pair) -> str:
     is_stop = report.trigger_price or report.trailing_ticks or report.trailing_bps
-    type = "J" if report.take_profit else (2 if report.price else 1) + (2 if is_stop else 0)
+    type = OrdType.MARKET_IF_TOUCHED if report.take_profit else (2 if report.price else 1) + (2 if is_stop else 0)
     size = f"152={pair.quote_unit.text(report.funds)}" if report.funds else f"38={_text(pair.lot, report.quantity)}"
     terms = f"{size}\x0140={type}\x0159={TIMES_IN_FORCE[report.time_in_force]}\x01"
     if price := report.price or report.worst_price:

@@ -34,6 +34,7 @@ from orderbook.addons.fix.codec import (
 )
 from orderbook.addons.fix.fields import ADMIN, Problem, Reason, Table, business_reject, echoed, reject
 from orderbook.addons.fix.outbound import Clock, Mailbox, MailboxOutbox, Outbox, ReservedOutbox, Writer
+from orderbook.addons.fix.tags import MsgType, Tag
 from orderbook.book import Append, Attach, Command, Deliver, MailboxChanged, MailboxPage, Rejected, RejectReason
 
 LOGON_SECONDS = 10.0
@@ -48,6 +49,7 @@ MAX_QUEUED = 1_000  # messages after a gap
 GAP_SECONDS = 30.0  # without progress; the orders after a gap must not be executed much later
 BATCH_COMMANDS = 200  # a batch ends with the message that reaches this number
 _UNSUPPORTED_MESSAGE_TYPE = 3
+_TEST_REQ_ID_BYTES = 512
 _ADMIN_TABLE = Table({}, {})
 
 
@@ -211,9 +213,9 @@ class Session:
         elif silence >= TEST_AFTER:
             if not self._is_testing:
                 self._is_testing = True
-                self._send_admin("1", (112, "TEST"))
+                self._send_admin(MsgType.TEST_REQUEST, (Tag.TEST_REQ_ID, "TEST"))
         elif now - self._writer.active_at >= self._interval:
-            self._send_admin("0")
+            self._send_admin(MsgType.HEARTBEAT)
 
     # --- Logon and Logout ---------------------------------------------------------------------------------------------
 
@@ -227,23 +229,24 @@ class Session:
             self.close(application)
             return
         else:
-            self._application, self._writer.target = application, logon[49]
+            self._application, self._writer.target = application, logon[Tag.SENDER_COMP_ID]
             outbox = MailboxOutbox if application.with_reports else ReservedOutbox
             self._outbox = outbox(application, self._writer, self._submit)
-        mailbox, self._interval = self._application, int(logon[108])
-        self._attach = Attach(mailbox.name, mailbox.with_reports, logon.number, logon.get(141) == "Y", mailbox.trader)
+        mailbox, self._interval = self._application, int(logon[Tag.HEART_BT_INT])
+        reset = logon.get(Tag.RESET_SEQ_NUM_FLAG) == "Y"
+        self._attach = Attach(mailbox.name, mailbox.with_reports, logon.number, reset, mailbox.trader)
         self._submit(self._attach)
 
     def _logon_problem(self, logon: Message) -> str | None:
-        if logon.type != "A" or logon[8] != VERSION:
+        if logon.type != MsgType.LOGON or logon[Tag.BEGIN_STRING] != VERSION:
             return f"the first message must be a Logon of {VERSION}"
         if problem := _ADMIN_TABLE.check(logon):
             return str(problem)
-        if logon[56] != self._comp_id:
+        if logon[Tag.TARGET_COMP_ID] != self._comp_id:
             return f"TargetCompID must be {self._comp_id}"
         if not self._is_on_time(logon):
             return f"SendingTime must be within {CLOCK_DIFFERENCE_MS // 1000} s of the gateway's clock"
-        if int(logon[108]) not in HEARTBEAT_SECONDS:
+        if int(logon[Tag.HEART_BT_INT]) not in HEARTBEAT_SECONDS:
             return f"HeartBtInt must be {HEARTBEAT_SECONDS[0]} to {HEARTBEAT_SECONDS[-1]}"
         return "MsgSeqNum must be a number from 1" if logon.number < 1 else None
 
@@ -257,7 +260,8 @@ class Session:
     def _begin(self, attach: Attach, attached: MailboxChanged) -> None:
         self._attach, self.is_logged_on, self._heard_at = None, True, self._clock.monotonic()
         self._next_in, self._queue, self._gap_end = attached.next_in, {}, 0
-        self._outbox.begin(attached, compose("A", [(98, 0), (108, self._interval), (141, "Y" * attach.reset)]))
+        terms = (Tag.ENCRYPT_METHOD, 0), (Tag.HEART_BT_INT, self._interval)
+        self._outbox.begin(attached, compose(MsgType.LOGON, [*terms, (Tag.RESET_SEQ_NUM_FLAG, "Y" * attach.reset)]))
         if attach.number < self._next_in:
             return
         if attach.with_reports:
@@ -268,7 +272,7 @@ class Session:
     def _log_out(self, reason: str, text: str = "") -> None:
         """Send a Logout after all that was committed before it. Then close, without waiting for the client's."""
         self._logout, self.detail = (self._clock.monotonic(), reason), text
-        self._send_admin("5", (58, text))
+        self._send_admin(MsgType.LOGOUT, (Tag.TEXT, text))
 
     # --- inbound messages ---------------------------------------------------------------------------------------------
 
@@ -314,12 +318,12 @@ class Session:
 
     def _has_valid_header(self, message: Message) -> bool:
         """Log out if a message cannot belong to this session. The table finds missing and malformed fields."""
-        sender, target = self._writer.target, self._comp_id
+        get, sender, target = message.get, self._writer.target, self._comp_id
         if message.values[0] != VERSION:
             self._log_out("invalid_message", f"BeginString must be {VERSION}")
         elif message.number < 0:
             self._log_out("invalid_message", "MsgSeqNum is missing or not a number")
-        elif (message.get(49) or sender) != sender or (message.get(56) or target) != target:
+        elif (get(Tag.SENDER_COMP_ID) or sender) != sender or (get(Tag.TARGET_COMP_ID) or target) != target:
             self._reject_and_log_out(message, Reason.COMP_ID_PROBLEM)
         elif not self._is_on_time(message):
             self._reject_and_log_out(message, Reason.SENDING_TIME_ACCURACY_PROBLEM)
@@ -327,29 +331,29 @@ class Session:
 
     def _is_on_time(self, message: Message) -> bool:
         """Compare SendingTime with the clock, and with OrigSendingTime."""
-        sent = milliseconds(message.get(52, ""))
+        sent = milliseconds(message.get(Tag.SENDING_TIME, ""))
         if sent is None:
             return True
-        if message.get(43) == "Y" and (milliseconds(message.get(122, "")) or 0) > sent:
+        if message.get(Tag.POSS_DUP_FLAG) == "Y" and (milliseconds(message.get(Tag.ORIG_SENDING_TIME, "")) or 0) > sent:
             return False
         return abs(sent - self._clock.wall_ms()) <= CLOCK_DIFFERENCE_MS
 
     def _sort(self, message: Message) -> None:
         """Decide by its number whether a message is processed now, later or never."""
-        number, type = message.number, message.type
-        if type == "A" and message.get(141) == "Y" and message.get(43) != "Y":
+        get, number, type = message.get, message.number, message.type
+        if type == MsgType.LOGON and get(Tag.RESET_SEQ_NUM_FLAG) == "Y" and get(Tag.POSS_DUP_FLAG) != "Y":
             self._log_on(message)
-        elif number == self._next_in or (type == "4" and message.get(123) != "Y"):
+        elif number == self._next_in or (type == MsgType.SEQUENCE_RESET and get(Tag.GAP_FILL_FLAG) != "Y"):
             self._process(message)
-        elif type == "5" and number > self._next_in:
+        elif type == MsgType.LOGOUT and number > self._next_in:
             self._log_out("logout")
-        elif type == "2" and self._application.table.check(message) is None:
+        elif type == MsgType.RESEND_REQUEST and self._application.table.check(message) is None:
             self._resend(message)  # at once, or both sides could wait for each other's resend
             if number > self._next_in:
                 self._hold(number, "")
         elif number > self._next_in:
             self._hold(number, message.text)
-        elif message.get(43) != "Y":
+        elif get(Tag.POSS_DUP_FLAG) != "Y":
             self._log_out("number_too_low", f"MsgSeqNum too low, expecting {self._next_in} but received {number}")
         elif problem := _without_original_time(message):
             self._reject(message, problem)
@@ -365,13 +369,13 @@ class Session:
     def _request_resend(self, gap_end: int) -> None:
         if self.closed is None and self._logout is None:
             self._gap_end, self._advanced_at = gap_end, self._clock.monotonic()
-            self._send_admin("2", (7, self._next_in), (16, 0))
+            self._send_admin(MsgType.RESEND_REQUEST, (Tag.BEGIN_SEQ_NO, self._next_in), (Tag.END_SEQ_NO, 0))
 
     def _process(self, message: Message) -> None:
         table = self._application.table
         if problem := table.check(message) or _without_original_time(message):
             self._reject(message, problem)
-        elif message.type == "4":
+        elif message.type == MsgType.SEQUENCE_RESET:
             self._skip(message)
         elif message.type in ADMIN:
             self._deliver(self._next_in + 1)
@@ -384,32 +388,34 @@ class Session:
             self._reply(replies)
 
     def _process_admin(self, message: Message) -> None:
-        if message.type == "1":
-            self._send_admin("0", (112, echoed(message[112], 512)))
-        elif message.type == "2":
+        if message.type == MsgType.TEST_REQUEST:
+            self._send_admin(MsgType.HEARTBEAT, (Tag.TEST_REQ_ID, echoed(message[Tag.TEST_REQ_ID], _TEST_REQ_ID_BYTES)))
+        elif message.type == MsgType.RESEND_REQUEST:
             self._resend(message)
-        elif message.type == "5":
+        elif message.type == MsgType.LOGOUT:
             self._log_out("logout")
-        elif message.type == "A":
+        elif message.type == MsgType.LOGON:
             self._log_out("invalid_message", "a further Logon needs ResetSeqNumFlag")
 
     def _skip(self, reset: Message) -> None:
         """Process a SequenceReset. Only a gap fill uses up its MsgSeqNum."""
-        next_in = int(reset[36])
-        if next_in < self._next_in + (reset.get(123) == "Y"):
+        next_in = int(reset[Tag.NEW_SEQ_NO])
+        if next_in < self._next_in + (reset.get(Tag.GAP_FILL_FLAG) == "Y"):
             self._reject(reset, Problem(Reason.VALUE_OUT_OF_RANGE))
         elif next_in > self._next_in:
             self._deliver(next_in)
             self._queue = {number: text for number, text in self._queue.items() if number >= next_in}
 
     def _resend(self, request: Message) -> None:
-        first, last = max(int(request[7]), 1), min(int(request[16]) or self._outbox.sent, self._outbox.sent)
+        first = max(int(request[Tag.BEGIN_SEQ_NO]), 1)
+        last = min(int(request[Tag.END_SEQ_NO]) or self._outbox.sent, self._outbox.sent)
         if first <= last:
             self._outbox.resend(first, last)
 
     def _reject(self, message: Message, problem: Problem) -> None:
         self._counts["rejected"] += 1
-        if message.number == self._next_in and (message.type != "4" or message.get(123) == "Y"):
+        uses_its_number = message.type != MsgType.SEQUENCE_RESET or message.get(Tag.GAP_FILL_FLAG) == "Y"
+        if message.number == self._next_in and uses_its_number:
             self._deliver(self._next_in + 1)
         self._outbox.send(reject(message, problem))
 
@@ -452,6 +458,6 @@ class Session:
 
 
 def _without_original_time(message: Message) -> Problem | None:
-    if message.get(43) == "Y" and 122 not in message and message.type != "4":
-        return Problem(Reason.REQUIRED_TAG_MISSING, 122)
-    return None
+    if message.get(Tag.POSS_DUP_FLAG) != "Y" or message.type == MsgType.SEQUENCE_RESET:
+        return None
+    return None if Tag.ORIG_SENDING_TIME in message else Problem(Reason.REQUIRED_TAG_MISSING, Tag.ORIG_SENDING_TIME)
