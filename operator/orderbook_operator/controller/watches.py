@@ -1,8 +1,9 @@
 """Watches: they wake the task of a group when something about it changes in the cluster.
 
-kopf does the watching, in a separate thread and event loop, because when kopf ends, it cancels every other task of its
-loop. A single rejected request would end kopf and all its watches, so every failed request is retried indefinitely,
-with increasing delays. A namespace that was deleted or lost its Role therefore does not affect the others.
+kopf does the watching, and calls the functions in ``handlers``. It runs in a separate thread and event loop, because
+when kopf ends, it cancels every other task of its loop. A single rejected request would end kopf and all its watches,
+so every failed request is retried indefinitely, with increasing delays. A namespace that was deleted or lost its Role
+therefore does not affect the others.
 
 ``why_broken`` returns the namespaces that are not watched now. Each list request wakes all known groups of its
 namespace, because deletions during an interrupted watch produce no events.
@@ -11,26 +12,15 @@ namespace, because deletions during an interrupted watch produce no events.
 from __future__ import annotations
 
 import asyncio
-import json
 import logging
 import threading
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection
 from concurrent.futures import Future
 from contextlib import suppress
 from random import Random
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
 import kopf
-from aiohttp import (
-    ClientConnectionError,
-    ClientError,
-    ClientHandlerType,
-    ClientRequest,
-    ClientResponse,
-    ClientSession,
-    TCPConnector,
-)
-from yarl import URL
 
 from orderbook_operator.api import names
 from orderbook_operator.controller.cluster import (
@@ -46,6 +36,7 @@ from orderbook_operator.controller.cluster import (
     Cluster,
     ClusterError,
 )
+from orderbook_operator.handlers import Answer  # this import also registers the handlers with kopf
 from raftgroup.backoff import Backoff
 
 WATCHED = (GROUP, POD, SERVICE, SERVICE_ACCOUNT, CLAIM, STATEFUL_SET, DEPLOYMENT, DISRUPTION_BUDGET, NETWORK_POLICY)
@@ -57,7 +48,6 @@ START_SECONDS = 60.0  # until kopf has asked for objects of every kind
 END_SECONDS = 10.0  # kopf's watches can miss their cancellation and never end
 
 _PLURALS = tuple(kind.plural for kind in WATCHED)
-_OF_A_GROUP = {names.GROUP_LABEL: kopf.PRESENT}
 _logger = logging.getLogger("orderbook.operator.watches")
 
 
@@ -69,84 +59,7 @@ class Woken(Protocol):
     def wake_all(self, namespace: str) -> None: ...
 
 
-class Answer(NamedTuple):
-    """An answer of the API server. ``why`` describes the error, and is empty on success."""
-
-    namespace: str  # "" is all namespaces
-    plural: str
-    is_list: bool
-    why: str
-
-
-@kopf.on.event(names.API_GROUP, names.API_VERSION, names.PLURAL)
-async def resource_changed(namespace: str | None, name: str | None, memo: kopf.Memo, **_: Any) -> None:
-    memo.wake(str(namespace), str(name))
-
-
-@kopf.on.event("v1", "pods", labels=_OF_A_GROUP)
-@kopf.on.event("v1", "services", labels=_OF_A_GROUP)
-@kopf.on.event("v1", "serviceaccounts", labels=_OF_A_GROUP)
-@kopf.on.event("v1", "persistentvolumeclaims", labels=_OF_A_GROUP)
-@kopf.on.event("apps", "v1", "statefulsets", labels=_OF_A_GROUP)
-@kopf.on.event("apps", "v1", "deployments", labels=_OF_A_GROUP)
-@kopf.on.event("policy", "v1", "poddisruptionbudgets", labels=_OF_A_GROUP)
-@kopf.on.event("networking.k8s.io", "v1", "networkpolicies", labels=_OF_A_GROUP)
-async def part_changed(namespace: str | None, labels: Mapping[str, str], memo: kopf.Memo, **_: Any) -> None:
-    memo.wake(str(namespace), labels[names.GROUP_LABEL])
-
-
-@kopf.on.login()
-async def log_in(memo: kopf.Memo, **context: Any) -> kopf.AiohttpSession:
-    """Open a session that reports each answer, and raises rejections as connection errors, which kopf retries."""
-
-    async def ask(request: ClientRequest, send: ClientHandlerType) -> ClientResponse:
-        try:
-            response = await send(request)
-            why = "" if response.ok else await _reason(response)
-        except (ClientError, OSError) as error:
-            why = str(error) or type(error).__name__
-        else:
-            if response.status == 401:  # the token has expired, and its file has another one
-                session.headers.update(_credentials(context).as_http_headers())
-        memo.answered(_answer(request.url, why))
-        if why:
-            raise ClientConnectionError(why)
-        return response
-
-    found = _credentials(context)
-    session = ClientSession(
-        connector=TCPConnector(limit=0, ssl=found.as_ssl_context()),  # each watch keeps a connection
-        headers={**found.as_http_headers(), "User-Agent": names.FIELD_MANAGER},
-        middlewares=(ask,),
-    )
-    return kopf.AiohttpSession(server=found.server, aiohttp_session=session)
-
-
-@kopf.on.cleanup()
-async def clean_up(memo: kopf.Memo, **_: Any) -> None:
-    memo.ending.set_result(None)
-
-
-def _credentials(context: Mapping[str, Any]) -> kopf.ConnectionInfo:
-    found = kopf.login_via_client(**context)
-    assert found is not None, "the kubernetes package is installed"
-    return found
-
-
-async def _reason(response: ClientResponse) -> str:
-    text = await response.text()
-    try:
-        return str(json.loads(text)["message"])
-    except (ValueError, KeyError, TypeError):  # a proxy's answer
-        return f"HTTP {response.status} {response.reason}"
-
-
-def _answer(url: URL, why: str) -> Answer:
-    *_, parent, namespace, plural = ["", *url.path.split("/")]
-    return Answer(namespace if parent == "namespaces" else "", plural, "watch" not in url.query, why)
-
-
-class _Place:
+class _Scope:
     """The watches of one namespace, or of the whole cluster."""
 
     def __init__(self, namespace: str) -> None:
@@ -191,31 +104,31 @@ class Watches:
         self._cluster = cluster
         self._groups = groups
         self._delays = Backoff(random, first_delay, LONGEST_DELAY, growth=2.0)
-        self._places = {namespace: _Place(namespace) for namespace in namespaces or ("",)}
+        self._scopes = {namespace: _Scope(namespace) for namespace in namespaces or ("",)}
 
     async def run(self) -> None:
         """Keep all watches open until this task is cancelled."""
         delays, reported = iter(self._delays), ""
         while True:
             why = await self._why_not_defined() or await self._watch()
-            if self.broken < len(self._places):
+            if self.broken < len(self._scopes):
                 delays, reported = iter(self._delays), ""
             if why != reported:
                 _logger.warning("nothing is watched: %s", why)
             reported = why
-            for place in self._places.values():
-                place.ended(why)
+            for scope in self._scopes.values():
+                scope.ended(why)
             await asyncio.sleep(next(delays))
 
     @property
     def broken(self) -> int:
         """How many namespaces are not watched now; 1 for the whole cluster."""
-        return sum(bool(place.why_broken) for place in self._places.values())
+        return sum(bool(scope.why_broken) for scope in self._scopes.values())
 
     def why_broken(self) -> str:
         """The namespaces that are not watched now, each with the reason; empty if all are."""
-        places = self._places.values()
-        return "; ".join(f"watch of {place.name}: {place.why_broken}" for place in places if place.why_broken)
+        scopes = self._scopes.values()
+        return "; ".join(f"watch of {scope.name}: {scope.why_broken}" for scope in scopes if scope.why_broken)
 
     async def _why_not_defined(self) -> str:
         """kopf looks for the definition once, when it starts, and never sees one that comes later."""
@@ -242,7 +155,7 @@ class Watches:
 
         def work() -> None:
             try:
-                asyncio.run(_operator(self._places, memo, self._delays, stop))
+                asyncio.run(_operator(self._scopes, memo, self._delays, stop))
             except Exception as error:  # noqa: BLE001 - every error is reported, and kopf is restarted
                 ended.set_result(str(error) or repr(error))
             else:
@@ -254,7 +167,7 @@ class Watches:
         try:
             is_ending, _ = await asyncio.wait(signs_of_end, timeout=START_SECONDS, return_when=asyncio.FIRST_COMPLETED)
             # A kind that an API server didn't list when kopf started is never watched.
-            missed = {plural for place in self._places.values() for plural in place.unanswered}
+            missed = {plural for scope in self._scopes.values() for plural in scope.unanswered}
             if missed and not is_ending:
                 return f"no {', '.join(sorted(missed))} were asked for within {START_SECONDS:g} s"
             await asyncio.wait(signs_of_end, return_when=asyncio.FIRST_COMPLETED)
@@ -264,13 +177,13 @@ class Watches:
             stop.set()
 
     def _answered(self, answer: Answer) -> None:
-        place = self._places.get(answer.namespace)
-        if place is None or answer.plural not in _PLURALS:  # kopf also asks which kinds there are
+        scope = self._scopes.get(answer.namespace)
+        if scope is None or answer.plural not in _PLURALS:  # kopf also asks which kinds there are
             return
         if answer.is_list and not answer.why:
             self._groups.wake_all(answer.namespace)
         else:
-            place.answered(answer.plural, answer.why)
+            scope.answered(answer.plural, answer.why)
 
 
 async def _operator(namespaces: Collection[str], memo: kopf.Memo, delays: Backoff, stop: threading.Event) -> None:
