@@ -14,7 +14,7 @@ from raftgroup.archive.bucket import Bucket
 from raftgroup.archive.catalog import Retention
 from raftgroup.archive.objects import public_key_of
 from raftgroup.archive.reader import Archive
-from raftgroup.archive.source import ArchiveSource, Place, Start
+from raftgroup.archive.source import ArchiveSource, Destination, Start
 from raftgroup.archive.target import parse_target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
@@ -65,10 +65,10 @@ def source_of(
     bootstrap, own = configuration.bootstrap, configuration.archive
     if bootstrap.url is None:
         return None
-    place = Place(_bucket(own.url, own.credentials), public_key_of(key)) if own.url and key else None
+    destination = Destination(_bucket(own.url, own.credentials), public_key_of(key)) if own.url and key else None
     target = None if bootstrap.mode == "standby" else parse_target(bootstrap.until)
     keys = None if bootstrap.unverified else bootstrap.public_keys
-    start = Start(place, target, bootstrap.incarnation, bootstrap.force, bootstrap.supersede)
+    start = Start(destination, target, bootstrap.incarnation, bootstrap.force, bootstrap.supersede)
     return ArchiveSource(runtime, Archive(_bucket(bootstrap.url, bootstrap.credentials), keys), machine, start)
 
 

@@ -5,7 +5,7 @@ catalog   what can be restored, gaps, retention     object_store   S3, GCS, Azur
 fences    how a branch gets exactly one successor   target         an index or a time, as users write it
 
 writer     archives the log of a running group      reader     lists an archive, and reads its objects
-ownership  its place, its branch and its fence      replay     computes a state, and proves it
+ownership  its URL, its branch and its fence        replay     computes a state, and proves it
 holes      checks its newest chain                  source     the first state of a restored group or a standby
                                                     takeover   the fences that such a group writes
 
@@ -19,5 +19,6 @@ These rules make an archive exact, whichever members write it and whenever they 
 4. The group advances its position only after the object exists, and members keep their logs from this position on.
 5. A successor gets every entry up to this position (``fences``).
 
-Only ``object_store`` does I/O. The simulator runs all other modules.
+``writer`` and ``takeover`` each begin with an example. Only ``object_store`` does I/O. The simulator runs all other
+modules.
 """

@@ -5,8 +5,8 @@ The place is replicated state, so all members write at the same one, whatever th
 =====================================  ==============================================================================
 state                                  what a member does
 =====================================  ==============================================================================
-no place, or not the configured one    claims the configured place, which must be empty (``Claimed``)
-a second place is claimed              fences the present branch with the name of the new place (``Left``)
+no URL, or not the configured one      claims the configured place, which must be empty (``Claimed``)
+a second URL is claimed                fences the present branch with the name of the new place (``Left``)
 the branch is not of its incarnation   fences that branch, unless a recovery has done so, and opens one (``Opened``)
 its branch has a fence                 demotes the group
 =====================================  ==============================================================================
@@ -125,7 +125,7 @@ class Ownership:
         await change(replica, Opened(branch))
 
     async def repair(self, replica: Replica, branch: Branch) -> None:
-        """Write the record of the branch again if it is lost, and the claim if the whole place was emptied."""
+        """Write the record of the branch again if it is lost, and the claim if all objects at its URL were deleted."""
         bucket, name = self.archive_of(branch).bucket, branch_name(branch.incarnation)
         if not await bucket.exists(name):
             if branch.incarnation not in await incarnations_in(bucket):

@@ -21,7 +21,7 @@ from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.fences import Fence, claim
 from raftgroup.archive.reader import Archive
 from raftgroup.archive.replay import Replay
-from raftgroup.archive.takeover import fences_after, pass_fences, refuse_if_fenced, refuse_if_unreadable
+from raftgroup.archive.takeover import fences_after, refuse_if_fenced, refuse_if_successor_is_unreadable, write_fences
 from raftgroup.archive.target import END, Target
 from raftgroup.backoff import Backoff
 from raftgroup.groups.state.archive_state import Branch, Origin, Promotion, Takeover
@@ -37,7 +37,7 @@ _NEVER_FORCED = (Reason.FENCED, Reason.FOREIGN, Reason.NOT_DEMOTED)
 _logger = logging.getLogger("raftgroup.archive")
 
 
-class Place(NamedTuple):
+class Destination(NamedTuple):
     """The archive that the new group will write, and the public half of its key."""
 
     bucket: Bucket
@@ -47,12 +47,12 @@ class Place(NamedTuple):
 class Start(NamedTuple):
     """How a group starts from an archive.
 
-    ``place`` is None for a copy for inspection. ``target`` is None for a standby. ``incarnation`` selects a branch
-    other than the newest. ``force`` continues without the fence or the end of the archive. ``supersede`` also fences
-    the successors of the archived group. A standby gets the last two from its promotion.
+    ``destination`` is None for a copy for inspection. ``target`` is None for a standby. ``incarnation`` selects a
+    branch other than the newest. ``force`` continues without the fence or the end of the archive. ``supersede`` also
+    fences the successors of the archived group. A standby gets the last two from its promotion.
     """
 
-    place: Place | None
+    destination: Destination | None
     target: Target | None = END
     incarnation: str = ""
     force: bool = False
@@ -91,7 +91,7 @@ class ArchiveSource:
     def __init__(self, runtime: Runtime, archive: Archive, machine: ByteStateMachine, start: Start) -> None:
         self.archive = archive
         self.is_standby = start.target is None
-        self.is_copy = start.place is None
+        self.is_copy = start.destination is None
         self.origin: Origin | None = None
         self.promotion: Promotion | None = None  # in progress
         self.refusal: Exception | None = None
@@ -189,8 +189,8 @@ class ArchiveSource:
         start, successor = self._start, self.successor
         if promotion is not None:
             start = start._replace(force=promotion.force, supersede=promotion.supersede)
-        if start.place is not None and successor and (promotion is not None or not self.is_standby):
-            return await self._take_over(start, start.place, successor, promotion)
+        if start.destination is not None and successor and (promotion is not None or not self.is_standby):
+            return await self._take_over(start, start.destination, successor, promotion)
         await self._read()
         if self.is_standby:
             await refuse_if_fenced(self._reader.archive, successor)
@@ -206,7 +206,9 @@ class ArchiveSource:
                 raise
             self._has_read = True
 
-    async def _take_over(self, start: Start, place: Place, successor: str, promotion: Promotion | None) -> Origin:
+    async def _take_over(
+        self, start: Start, destination: Destination, successor: str, promotion: Promotion | None
+    ) -> Origin:
         forced: list[str] | None = [] if start.force else None
         try:
             await self._read()
@@ -218,26 +220,27 @@ class ArchiveSource:
             with _unless_forced([] if start.force else None):
                 await refuse_if_fenced(self.archive, successor)
         with _unless_forced(forced):
-            await claim(place.bucket, successor)
-        passed: dict[Archive, int] = {}
+            await claim(destination.bucket, successor)
+        last_fences: dict[Archive, int] = {}
         with _unless_forced(forced):
-            async for archive, number in pass_fences(self.archive, Fence(successor, place.bucket.url), start.supersede):
-                passed[archive] = number
-        newest = await self._read_newest(list(passed), forced)
-        fences = fences_after(passed, newest.archive, newest.replay.incarnation or self.incarnation)
+            own = Fence(successor, destination.bucket.url)
+            async for archive, number in write_fences(self.archive, own, start.supersede):
+                last_fences[archive] = number
+        newest = await self._read_newest(list(last_fences), forced)
+        fences = fences_after(last_fences, newest.archive, newest.replay.incarnation or self.incarnation)
         with _unless_forced(forced):
-            await refuse_if_unreadable(fences)
+            await refuse_if_successor_is_unreadable(fences)
         reader = newest if self._wants_newest else self._reader
         state = _required_state(reader, promotion)
         self._reader, archive = reader, reader.archive
         parent = (self.incarnation, state.index, archive.bucket.url, archive.known[self.incarnation].public_key)
-        branch = Branch(successor, place.bucket.url, place.public_key, 0, *parent)
+        branch = Branch(successor, destination.bucket.url, destination.public_key, 0, *parent)
         takeover = Takeover(branch, len(fences) or 1, newest.end, "; ".join(forced or ()), self.skipped)
         return replace(self._origin(newest), promotion=promotion, takeover=takeover)
 
-    async def _read_newest(self, passed: list[Archive], forced: list[str] | None) -> _Reader:
+    async def _read_newest(self, fenced: list[Archive], forced: list[str] | None) -> _Reader:
         """Read the last of the fenced archives that has entries, to its end."""
-        for archive in reversed([each for each in passed if each is not self.archive]):
+        for archive in reversed([each for each in fenced if each is not self.archive]):
             reader = _Reader(self._runtime, archive, self._machine)
             with _unless_forced(forced):
                 try:

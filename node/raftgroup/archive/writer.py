@@ -1,16 +1,22 @@
 """Archives the log of a running group. Each member runs an ``Archiver``; requests never wait for it.
 
-1. When an object is due, the leader proposes a consistency check, and then ARCHIVE_CUT with the majority's hash.
-2. A member writes the entries from the position to this cut, looks for the fence of its branch, and proposes ARCHIVED,
-   which advances the position.
+The *position* is the index up to which the group has reported its log as archived. A withdrawal is paid only when the
+position has passed it. In this example, the position is 100, and the group has applied more entries since then.
+
+1. The leader proposes a consistency check, which gets the index 110. It then proposes ARCHIVE_CUT with the state hash
+   of the majority at this index. Such a *cut* determines the end of the next object for all members.
+2. One member stores the entries 101 to 110 as an object.
+3. This member looks for the fence of its branch. If there is none, it proposes ARCHIVED, and the position becomes 110.
+4. If there is a fence, a successor has taken over, and may have read the archive before step 2. So the member demotes
+   the group instead, and the position stays at 100. ``takeover`` shows the same example from the successor's side.
 
 The member that wrote last continues, unless it has become the leader. The longer the position stands still, the more
-members try (``turn_of``). This order only saves work: any number of them may write at the same time.
+members try (``writer_rank``). This order only saves work: any number of them may write at the same time.
 
-A writer starts a new chain if the archive lacks the object at the position, if this object is of another branch, if a
-check has found a hole, or if its own log no longer reaches back to the position. The last case leaves a gap.
-
-Snapshots are those that the member has taken anyway. One is archived only if the member has passed a later check.
+A *chain* is a snapshot and the log objects after it. A writer starts a new chain if the archive lacks the object at the
+position, if this object is of another branch, if a check has found a hole, or if its own log no longer reaches back to
+the position. The last case leaves a gap. The snapshots are those that the member has taken anyway. A snapshot is
+archived only if the member has passed a later consistency check.
 """
 
 from __future__ import annotations
@@ -20,7 +26,6 @@ import logging
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from itertools import count
 from typing import NamedTuple
 
 import msgpack
@@ -36,7 +41,16 @@ from raftgroup.archive.ownership import Ownership, change, propose
 from raftgroup.backoff import Backoff
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica.replica import Replica
-from raftgroup.groups.state.archive_state import MAX_CUTS, Branch, Cut, Demotion, Hole, Position, encode_record
+from raftgroup.groups.state.archive_state import (
+    MAX_CUTS,
+    ArchiveState,
+    Branch,
+    Cut,
+    Demotion,
+    Hole,
+    Position,
+    encode_record,
+)
 from raftgroup.groups.state.replicated import Applied
 from raftgroup.raft import Entry
 from raftgroup.runtime import run_on
@@ -65,7 +79,7 @@ class ArchiveOptions(NamedTuple):
     retention: Retention = Retention()
 
     @property
-    def patience(self) -> float:
+    def writer_timeout(self) -> float:
         """The time after which one more member tries to write, and the longest pause after a failure."""
         return min(max(self.interval, 1.0), 10.0)
 
@@ -79,7 +93,7 @@ class Lag(NamedTuple):
     overflowed: bool  # the member lacks some of them
 
 
-def turn_of(own: str, voters: Sequence[str], leader: str | None, last_writer: str) -> int:
+def writer_rank(own: str, voters: Sequence[str], leader: str | None, last_writer: str) -> int:
     """Return how many members try to write before this one. The leader is the last voter."""
     order = sorted(voters, key=lambda name: (name == leader, name != last_writer, name))
     return order.index(own) if own in order else len(order)
@@ -111,20 +125,27 @@ class Archiver:
         self._key = key
         self._read_index = read_index
         self._problems: dict[str, ArchiveError] = {}  # by task, until it succeeds
-        self._awaited = 0  # the highest index that a caller has waited for
+        self._awaited_index = 0  # the highest index that a caller has waited for
         self._blocked_snapshot = 0  # the highest index at which the archive has an invalid snapshot
         self._runtime = runtime = group.setup.runtime
         self._worker = runtime.worker("archive")
         self._checks: deque[tuple[int, int]] = deque(maxlen=MAX_CUTS)  # index and log time
         self._changes: deque[tuple[int, int]] = deque(maxlen=MAX_CUTS)  # likewise, the first change after each check
         self._has_changed = False  # since the last check
+        self._cut_at = float("-inf")  # when this member last proposed a cut
+        self._written_index = 0  # the position at the last poll
+        self._cut_waits_since = runtime.monotonic()  # at this position
+        self._watches = 0
+        self._watched_position = self._position_or_none()  # at the end of the last watch
+        pauses = runtime.random, options.writer_timeout / 16, options.writer_timeout
+        self._write_backoff, self._ownership_backoff = Backoff(*pauses, growth=2), Backoff(*pauses, growth=2)
         group.on_applied.append(self._applied)
         group.archiver = self
         self._tasks = [
-            runtime.spawn(self._cut_regularly(), "cut the log for the archive"),
-            runtime.spawn(self._write_regularly(), "write the archive"),
-            runtime.spawn(self._own_regularly(), "own the place of the archive"),
-            runtime.spawn(self._watch_regularly(), "watch the archive"),
+            runtime.spawn(_repeat(self._cut_if_due, POLL_SECONDS), "cut the log for the archive"),
+            runtime.spawn(_repeat(self._write_if_due, POLL_SECONDS), "write the archive"),
+            runtime.spawn(_repeat(self._advance_ownership, POLL_SECONDS), "own the place of the archive"),
+            runtime.spawn(_repeat(self._watch, options.interval), "watch the archive"),
         ]
 
     @property
@@ -140,26 +161,26 @@ class Archiver:
 
     def hurry(self, index: int) -> None:
         """Cut an object that contains ``index`` without waiting for the interval."""
-        self._awaited = max(self._awaited, index)
+        self._awaited_index = max(self._awaited_index, index)
 
     async def flush(self, timeout: float) -> None:
         """Wait for at most ``timeout`` seconds until the changes so far are archived, unless the archive is failing."""
-        replica = self._group.replica
-        if replica is not None and replica.is_online and self.problem is None and not replica.state.archive.is_fenced:
+        replica = self._online_replica()
+        if replica is not None and self.problem is None and not _state(replica).is_fenced:
             with suppress(GroupError, TimeoutError):
-                await self._reach(replica, self._last_change(replica), timeout)
+                await self._wait_until_archived(replica, self._last_change(replica), timeout)
 
     async def demote(self, principal: str, timeout: float = 10.0) -> Demotion:
         """Freeze the group, and return its demotion when it is archived. It is safe to repeat.
 
         Raises GroupError. After OutcomeUnknown the group may be frozen, but a promotion could still lose entries.
         """
-        replica = self._member()
+        replica = self._require_member()
         await propose(replica, EntryType.DEMOTE, msgpack.packb(""), principal)
-        if (demotion := replica.state.archive.demotion) is None:
+        if (demotion := _state(replica).demotion) is None:
             raise Unavailable("superseded")
         try:
-            await self._reach(replica, demotion.index, timeout)
+            await self._wait_until_archived(replica, demotion.index, timeout)
         except TimeoutError as error:
             why = demotion.fence or self.problem or error
             raise OutcomeUnknown(f"the group is demoted, but not archived to its end: {why}") from error
@@ -167,44 +188,52 @@ class Archiver:
 
     async def undemote(self, principal: str) -> None:
         """Let a demoted group continue. Raises ArchiveError while it has a fence, and GroupError."""
-        await self.ownership.undemote(self._member(), principal)
+        await self.ownership.undemote(self._require_member(), principal)
 
     async def check(self, contents: bool = True) -> str:
         """Look for a hole in the newest chain. If there is one, begin a new chain, and return a description.
 
         Without ``contents``, only the names of the objects are read. Raises ArchiveError and GroupError.
         """
-        replica = self._member()
-        archive, branch = replica.state.archive, replica.state.archive.branch
-        if branch is None or not _continues(archive.position, branch):
-            raise ArchiveError(Reason.EMPTY, "the group has not archived anything at its present place yet")
-        if archive.position.holes < archive.holes:
-            return archive.last_hole
+        replica = self._require_member()
+        state = _state(replica)
+        branch = state.branch
+        if branch is None or not _is_in_branch(state.position, branch):
+            raise ArchiveError(Reason.EMPTY, "the group has not archived anything at its present URL yet")
+        if state.position.holes < state.holes:
+            return state.last_hole
         if self.ownership.writable_branch(replica) is not None:
             await self.ownership.repair(replica, branch)
         verifier = self._worker if contents else None
-        hole = await find_hole(self.ownership.archive_of(branch), branch.incarnation, archive.position, verifier)
-        now = replica.state.archive
-        if not hole or (now.branch, now.position.snapshot_index) != (branch, archive.position.snapshot_index):
+        hole = await find_hole(self.ownership.archive_of(branch), branch.incarnation, state.position, verifier)
+        now = _state(replica)
+        if not hole or (now.branch, now.position.snapshot_index) != (branch, state.position.snapshot_index):
             return ""  # retention may have deleted the chain that was checked
         _logger.error("the archive has a hole; beginning a new chain", extra={"fields": {"detail": hole}})
         await change(replica, Hole(hole))
         return hole
 
-    def _member(self) -> Replica:
+    def _require_member(self) -> Replica:
         if (replica := self._group.replica) is None:
             raise self._group.why_no_member()
         return replica
 
-    async def _reach(self, replica: Replica, index: int, timeout: float) -> None:
+    def _online_replica(self) -> Replica | None:
+        replica = self._group.replica
+        return replica if replica is not None and replica.is_online else None
+
+    def _position_or_none(self) -> Position | None:
+        return None if self._group.replica is None else _position(self._group.replica)
+
+    async def _wait_until_archived(self, replica: Replica, index: int, timeout: float) -> None:
         self.hurry(index)
-        await self._group.until(lambda: replica.state.archive.position.index >= index, timeout, "the archive")
+        await self._group.until(lambda: _position(replica).index >= index, timeout, "the archive")
 
     def lag(self, replica: Replica) -> Lag:
-        archive, options, now_ms = replica.state.archive, replica.options, self._runtime.wall_ms()
-        archived = archive.position.index
+        state, options, now_ms = _state(replica), replica.options, self._runtime.wall_ms()
+        archived = state.position.index
         times = [time_ms for index, time_ms in self._changes if index > archived and time_ms]
-        oldest_ms = min([now_ms, *times[:1], *(cut.time_ms for cut in archive.cuts[:1])])
+        oldest_ms = min([now_ms, *times[:1], *(cut.time_ms for cut in state.cuts[:1])])
         entries = max(0, self._last_change(replica) - archived)
         kept = replica.state.index - max(archived, replica.node.first_index - 1)
         used = max(kept / options.unarchived_entries, replica.node.bytes_after(archived) / options.unarchived_bytes)
@@ -225,22 +254,21 @@ class Archiver:
         noted = self._changes[-1][0] if self._changes else 0  # any entry can close sessions
         return max(replica.state.last_change_index, noted)
 
-    async def _cut_regularly(self) -> None:
-        cut_at = float("-inf")
-        while True:
-            await asyncio.sleep(POLL_SECONDS)
-            replica, now = self._group.replica, self._runtime.monotonic()
-            if replica is None or not replica.is_online or replica.state.archive.is_fenced:
-                continue
-            if replica.state.archive.branch is None:  # until the claim, a member without an archive calls entries safe
-                continue
-            last_cut, options = replica.state.archive.last_cut, self.options
-            is_due = now >= cut_at + options.interval or replica.node.bytes_after(last_cut) >= options.object_bytes
-            is_awaited = last_cut < self._awaited <= replica.state.index and now >= cut_at + HURRIED_INTERVAL
-            if is_awaited or (replica.leads and is_due and self._last_change(replica) > last_cut):
-                with suppress(GroupError, TimeoutError):
-                    await self._cut(replica)
-                    cut_at = now
+    async def _cut_if_due(self) -> None:
+        """Propose a cut if this member leads and an object is due, or if a caller of this member waits for one."""
+        if (replica := self._online_replica()) is None:
+            return
+        state, options, now = _state(replica), self.options, self._runtime.monotonic()
+        # Until the group has claimed its URL, a member without an archive reports entries as safe.
+        if state.is_fenced or state.branch is None:
+            return
+        last_cut, cut_at = state.last_cut, self._cut_at
+        is_due = now >= cut_at + options.interval or replica.node.bytes_after(last_cut) >= options.object_bytes
+        is_awaited = last_cut < self._awaited_index <= replica.state.index and now >= cut_at + HURRIED_INTERVAL
+        if is_awaited or (replica.leads and is_due and self._last_change(replica) > last_cut):
+            with suppress(GroupError, TimeoutError):
+                await self._cut(replica)
+                self._cut_at = now
 
     async def _cut(self, replica: Replica) -> None:
         """Propose a check, and its cut if the check has a usable result."""
@@ -252,42 +280,38 @@ class Archiver:
         if result.hash is not None and time_ms is not None:
             await propose(replica, EntryType.ARCHIVE_CUT, encode_record(Cut(result.check_index, time_ms, result.hash)))
 
-    # --- the place and its fence --------------------------------------------------------------------------------------
+    # --- the URL and its fence ----------------------------------------------------------------------------------------
 
-    async def _own_regularly(self) -> None:
-        backoff = self._backoff()
-        while True:
-            await asyncio.sleep(POLL_SECONDS)
-            replica = self._group.replica
-            if replica is None or not replica.is_online:
-                continue
-            if not self.ownership.has_work(replica):
-                self._set_problem("own", None)
-                backoff.reset()
-            elif not await self._attempt("own", self.ownership.advance(replica)):
-                await asyncio.sleep(backoff.next())
+    async def _advance_ownership(self) -> None:
+        """Claim the configured URL, leave the previous one, or open a branch, if the group needs that."""
+        if (replica := self._online_replica()) is None:
+            return
+        if not self.ownership.has_work(replica):
+            self._set_problem("own", None)
+            self._ownership_backoff.reset()
+        elif not await self._attempt("own", self.ownership.advance(replica)):
+            await asyncio.sleep(self._ownership_backoff.next())
 
-    async def _watch_regularly(self) -> None:
+    async def _watch(self) -> None:
         """Look for the fence while no objects are written, and let the member that writes them look for holes."""
-        for number in count(1):
-            before = self._group.replica and self._group.replica.state.archive.position
-            await asyncio.sleep(self.options.interval)
-            replica = self._group.replica
-            if replica is None or not replica.is_online or not (branch := self.ownership.writable_branch(replica)):
-                self._set_problem("check", None)
-                self._set_problem("watch", None)
-                continue
-            if _turn(replica) or not _continues(replica.state.archive.position, branch):
-                self._set_problem("check", None)
-            elif number % HOLE_INTERVALS == 0 or "check" in self._problems:
-                await self._attempt("check", self.check(contents=number % (HOLE_INTERVALS * HOLE_CHECKS) == 0))
-            if replica.state.archive.position == before:
+        self._watches += 1
+        replica = self._online_replica()
+        if replica is None or (branch := self.ownership.writable_branch(replica)) is None:
+            self._set_problem("check", None)
+            self._set_problem("watch", None)
+        else:
+            await self._look_for_holes_if_due(replica, branch)
+            if _position(replica) == self._watched_position:
                 await self._attempt("watch", self.ownership.obey_fence(replica, branch))
-            else:
+            else:  # a writer has advanced the position, and has looked for the fence before that
                 self._set_problem("watch", None)
+        self._watched_position = self._position_or_none()
 
-    def _backoff(self) -> Backoff:
-        return Backoff(self._runtime.random, self.options.patience / 16, self.options.patience, growth=2)
+    async def _look_for_holes_if_due(self, replica: Replica, branch: Branch) -> None:
+        if _own_rank(replica) > 0 or not _is_in_branch(_position(replica), branch):
+            self._set_problem("check", None)
+        elif self._watches % HOLE_INTERVALS == 0 or "check" in self._problems:
+            await self._attempt("check", self.check(contents=self._watches % (HOLE_INTERVALS * HOLE_CHECKS) == 0))
 
     async def _attempt(self, task: str, step: Awaitable[object]) -> bool:
         """Run a step, and return whether it has succeeded."""
@@ -316,51 +340,47 @@ class Archiver:
 
     # --- writing ------------------------------------------------------------------------------------------------------
 
-    async def _write_regularly(self) -> None:
-        monotonic, patience, backoff = self._runtime.monotonic, self.options.patience, self._backoff()
-        archived, since = 0, monotonic()  # the position, and since when a cut has been waiting there
-        while True:
-            await asyncio.sleep(POLL_SECONDS)
-            replica = self._group.replica
-            if replica is None or not replica.is_online:
-                continue
-            archive, branch = replica.state.archive, self.ownership.writable_branch(replica)
-            if archive.position.index != archived or branch is None:
-                archived, since = archive.position.index, monotonic()
-                backoff.reset()
-                self._set_problem("write", None)
-            if not archive.cuts or branch is None:
-                since = monotonic()
-                continue
-            is_own_turn = monotonic() - since >= patience * _turn(replica)
-            if is_own_turn and not await self._attempt("write", self._write(replica, branch)):
-                await asyncio.sleep(backoff.next())
+    async def _write_if_due(self) -> None:
+        """Write the waiting cuts, once each member of a lower rank has had ``writer_timeout`` seconds to do so."""
+        if (replica := self._online_replica()) is None:
+            return
+        state, branch, monotonic = _state(replica), self.ownership.writable_branch(replica), self._runtime.monotonic
+        if state.position.index != self._written_index or branch is None:
+            self._written_index, self._cut_waits_since = state.position.index, monotonic()
+            self._write_backoff.reset()
+            self._set_problem("write", None)
+        if not state.cuts or branch is None:
+            self._cut_waits_since = monotonic()
+            return
+        is_due = monotonic() - self._cut_waits_since >= self.options.writer_timeout * _own_rank(replica)
+        if is_due and not await self._attempt("write", self._write(replica, branch)):
+            await asyncio.sleep(self._write_backoff.next())
 
     async def _write(self, replica: Replica, branch: Branch) -> None:
         """Write the objects of the waiting cuts. This depends on no earlier attempt, so it may fail at any point."""
-        archive, bucket = replica.state.archive, self.ownership.archive_of(branch).bucket
-        position = archive.position
-        is_whole = position.url == branch.url and position.holes == archive.holes
-        is_stored = is_whole and await bucket.exists(position.name)
-        if not self._is_at(replica, position):
+        state, bucket = _state(replica), self.ownership.archive_of(branch).bucket
+        position = state.position
+        is_chain_intact = position.url == branch.url and position.holes == state.holes
+        is_stored = is_chain_intact and await bucket.exists(position.name)
+        if not self._may_write_from(replica, position):
             return
-        if is_stored and _continues(position, branch) and has_log_after(replica, position.index):
-            entries = replica.node.committed_entries(position.index + 1, archive.last_cut)
-            await self._write_logs(replica, branch, position, entries, archive.cuts)
+        if is_stored and _is_in_branch(position, branch) and has_log_after(replica, position.index):
+            entries = replica.node.committed_entries(position.index + 1, state.last_cut)
+            await self._write_logs(replica, branch, position, entries, state.cuts)
             await self._renew_snapshot(replica, branch)
         else:
             await self.ownership.repair(replica, branch)
-            await self._start_chain(replica, branch, replace(position, holes=archive.holes), archive.cuts, is_stored)
+            await self._start_chain(replica, branch, replace(position, holes=archive.holes), state.cuts, is_stored)
 
-    def _is_at(self, replica: Replica, position: Position) -> bool:
+    def _may_write_from(self, replica: Replica, position: Position) -> bool:
         """Return whether the member still takes part, and no other writer has advanced the position."""
-        return replica.is_online and replica.state.archive.position.index == position.index
+        return replica.is_online and _position(replica).index == position.index
 
     async def _start_chain(
         self, replica: Replica, branch: Branch, position: Position, cuts: Sequence[Cut], is_stored: bool
     ) -> None:
-        """Write a snapshot and the log after it. ``is_stored``: the archive has all objects up to the position."""
-        if not self._is_at(replica, position) or (snapshots := self._bases(replica)) is None:
+        """Write a snapshot and the log after it. ``is_stored`` is true if the archive is intact up to the position."""
+        if not self._may_write_from(replica, position) or (snapshots := self._first_snapshots(replica)) is None:
             return
         base = snapshots[0].index if snapshots else 0
         if base >= cuts[-1].index:  # no check has confirmed the snapshot, and an idle leader proposes none
@@ -375,18 +395,19 @@ class Archiver:
         if not is_stored or position.index < start:
             # Only the store knows the gaps: objects can be elsewhere, deleted, or written but never reported.
             catalog = await self.ownership.archive_of(branch).catalog(branch.incarnation)
-            # The store accepts writes. If another member still has the entries, it can now avoid the gap.
-            if 0 < catalog.end < start and not _ends_after_gap(position):  # or each wait could cause the next gap
-                await asyncio.sleep(self.options.patience * len(replica.node.members))
+            # This chain would leave a gap. The store accepts writes now, so wait: another member may still have the
+            # entries. Directly after a gap, don't wait again, because each wait could cause the next gap.
+            if 0 < catalog.end < start and not _ends_after_gap(position):
+                await asyncio.sleep(self.options.writer_timeout * len(replica.node.members))
             planned = LogName(cuts[-1].index, start + 1, cuts[0].time_ms, branch.incarnation)
             position = _with_gaps_of(position, Catalog("", catalog.snapshots, [*catalog.logs, planned]))
         position = replace(position, snapshot_index=base, snapshot_ms=cuts[-1].time_ms, log_bytes=0)
         await self._write_logs(replica, branch, position, entries, [cut for cut in cuts if cut.index >= base])
 
-    def _bases(self, replica: Replica) -> list[SnapshotInfo] | None:
-        """Return the snapshots that can start a chain, oldest first. None is needed if the log is whole.
+    def _first_snapshots(self, replica: Replica) -> list[SnapshotInfo] | None:
+        """Return the snapshots that can start a chain, oldest first, or None while the member has none.
 
-        Return None while there is no such snapshot.
+        The list is empty if the log still begins with its first entry, so that the chain needs no snapshot.
         """
         if has_log_after(replica, 0):
             return []
@@ -402,7 +423,7 @@ class Archiver:
         """Write ``entries`` as one object for each cut, and report each one."""
         first = offset = entries[0].index
         for cut in cuts:
-            if not self._is_at(replica, position):
+            if not self._may_write_from(replica, position):
                 return
             name = LogName(cut.index, first, cut.time_ms, branch.incarnation)
             log = Log(entries[first - offset : cut.index + 1 - offset], cut.state_hash, branch)
@@ -413,16 +434,16 @@ class Archiver:
                     continue
                 self.hurry(cut.index + 1)
                 raise
-            await self.ownership.obey_fence(replica, branch)
+            await self.ownership.obey_fence(replica, branch)  # after the object exists, and before it is reported
             size = position.log_bytes + sum(len(entry.payload) for entry in log.entries)
             position = replace(position, index=cut.index, time_ms=cut.time_ms, name=str(name), log_bytes=size)
             position = replace(position, url=branch.url)
-            await _report(replica, position)
+            await _report_position(replica, position)
             first = cut.index + 1
 
     async def _renew_snapshot(self, replica: Replica, branch: Branch) -> None:
         """Archive a newer snapshot if one is due, and then delete what has expired."""
-        position, options = replica.state.archive.position, self.options
+        position, options = _position(replica), self.options
         is_old = abs(position.time_ms - position.snapshot_ms) >= options.snapshot_interval * 1000
         if not replica.is_online or not (is_old or position.log_bytes >= options.snapshot_bytes):
             return
@@ -431,17 +452,17 @@ class Archiver:
         if not newer:
             return
         await self._write_snapshot(replica, branch, newer[-1])
-        position = replica.state.archive.position
-        if not _continues(position, branch):
+        position = _position(replica)
+        if not _is_in_branch(position, branch):
             return
-        await _report(
+        await _report_position(
             replica, replace(position, snapshot_index=newer[-1].index, snapshot_ms=position.time_ms, log_bytes=0)
         )
         if any(options.retention):
             await self._expire(replica, branch)
 
     async def _expire(self, replica: Replica, branch: Branch) -> None:
-        archive, position = self.ownership.archive_of(branch), replica.state.archive.position
+        archive, position = self.ownership.archive_of(branch), _position(replica)
         catalog = await archive.catalog(branch.incarnation)
         read = position.index if self._read_index is None else await self._read_index()
         now_ms = min(position.time_ms, self._runtime.wall_ms())  # one clock that is ahead must not delete anything
@@ -453,8 +474,8 @@ class Archiver:
             if names:
                 await archive.bucket.delete([str(name) for name in names])
         if logs and position.gaps:
-            position = replica.state.archive.position
-            await _report(replica, _with_gaps_of(position, await archive.catalog(branch.incarnation)))
+            position = _position(replica)
+            await _report_position(replica, _with_gaps_of(position, await archive.catalog(branch.incarnation)))
 
     async def _write_snapshot(self, replica: Replica, branch: Branch, info: SnapshotInfo) -> None:
         store = self._group.store
@@ -481,7 +502,23 @@ class Archiver:
             await archive.verify(name, self._worker)
 
 
-def _continues(position: Position, branch: Branch) -> bool:
+async def _repeat(step: Callable[[], Awaitable[None]], seconds: float) -> None:
+    """Run a step again and again, with a pause before each run. Polling keeps this work out of the replica's turn."""
+    while True:
+        await asyncio.sleep(seconds)
+        await step()
+
+
+def _state(replica: Replica) -> ArchiveState:
+    """Return what the group has replicated about its archive. The value is immutable, and outdated after an await."""
+    return replica.state.archive
+
+
+def _position(replica: Replica) -> Position:
+    return _state(replica).position
+
+
+def _is_in_branch(position: Position, branch: Branch) -> bool:
     """Return whether the object at the position belongs to the branch."""
     return position.url == branch.url and position.name.startswith(branch.incarnation)
 
@@ -497,10 +534,10 @@ def has_log_after(replica: Replica, index: int) -> bool:
     return replica.node.first_index <= index + 1
 
 
-def _turn(replica: Replica) -> int:
+def _own_rank(replica: Replica) -> int:
     voters = [voter.name for voter in replica.node.configuration.voters]
     leader = replica.transport.name_of(replica.leader)
-    return turn_of(replica.identity.name, voters, leader, replica.state.archive.position.writer)
+    return writer_rank(replica.identity.name, voters, leader, _position(replica).writer)
 
 
 def _with_gaps_of(position: Position, catalog: Catalog) -> Position:
@@ -508,5 +545,5 @@ def _with_gaps_of(position: Position, catalog: Catalog) -> Position:
     return replace(position, gaps=len(gaps), last_gap=gaps[-1] if gaps else None)
 
 
-async def _report(replica: Replica, position: Position) -> None:
+async def _report_position(replica: Replica, position: Position) -> None:
     await propose(replica, EntryType.ARCHIVED, encode_record(replace(position, writer=replica.identity.name)))

@@ -5,7 +5,7 @@ import pytest
 from raftgroup.archive.bucket import ArchiveError
 from raftgroup.archive.catalog import DAY_MS, Catalog, Retention, lineage
 from raftgroup.archive.objects import LogName, SnapshotName
-from raftgroup.archive.writer import turn_of
+from raftgroup.archive.writer import writer_rank
 from raftgroup.groups.state.archive_state import MAX_CUTS, ArchiveState, Branch, Cut, Position
 
 
@@ -74,8 +74,8 @@ def test_a_history_includes_its_ancestors_up_to_the_shared_index():
 
 
 def test_the_last_writer_continues_unless_it_leads():
-    assert [turn_of(name, "abc", "a", "c") for name in "abcx"] == [2, 1, 0, 3]
-    assert [turn_of(name, "abc", "c", "c") for name in "abc"] == [0, 1, 2]
+    assert [writer_rank(name, "abc", "a", "c") for name in "abcx"] == [2, 1, 0, 3]
+    assert [writer_rank(name, "abc", "c", "c") for name in "abc"] == [0, 1, 2]
 
 
 def test_cuts_are_bounded_and_outdated_reports_have_no_effect():

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from raftgroup.archive.objects import public_key_of
 from raftgroup.archive.reader import Archive
-from raftgroup.archive.source import ArchiveSource, Place, Start
+from raftgroup.archive.source import ArchiveSource, Destination, Start
 from raftgroup.archive.target import END, Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups import administration
@@ -175,10 +175,10 @@ class Sites:
         self, old: str, new: str, size: int = 1, target: Target | None = END, key: Any = KEY, **options: Any
     ) -> Site:
         """Start nodes that read the place ``old``. Without ``new``, they make a copy."""
-        site, place = Site(self, size), Place(self.place(new), public_key_of(key)) if new else None
+        site, destination = Site(self, size), Destination(self.place(new), public_key_of(key)) if new else None
         for _ in range(size):
             archive = Archive(self.place(old), [public_key_of(KEY)])
-            site.sources.append(ArchiveSource(self.runtime, archive, Ledger(1), Start(place, target, **options)))
+            site.sources.append(ArchiveSource(self.runtime, archive, Ledger(1), Start(destination, target, **options)))
             await site.open(site.sources[-1])
         if new:
             site.configure(new, key)

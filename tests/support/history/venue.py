@@ -23,7 +23,7 @@ from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from raftgroup.archive.objects import public_key_of
 from raftgroup.archive.reader import Archive
-from raftgroup.archive.source import ArchiveSource, Place, Start
+from raftgroup.archive.source import ArchiveSource, Destination, Start
 from raftgroup.archive.target import END, Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
@@ -83,7 +83,7 @@ class Venue(Members):
         """Return a group that has taken over from the archive of this one, and writes to ``bucket``."""
         new = Venue(self.root / "successor", self._stack, accounts=self._accounts)
         archive = Archive(self.archiver.bucket, [public_key_of(self.key)])
-        start = Start(Place(bucket, public_key_of(new.key)), target)
+        start = Start(Destination(bucket, public_key_of(new.key)), target)
         source = ArchiveSource(new.runtime, archive, self.groups["a"].machine, start)
         await (await new.open("a", 1, source=source)).when(SECONDS).online()
         await new.serve("a", bucket)

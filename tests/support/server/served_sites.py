@@ -10,7 +10,7 @@ from typing import NamedTuple
 from orderbook.book import OrderBook
 from orderbook.server.api.application import client_application
 from raftgroup.archive.reader import Archive
-from raftgroup.archive.source import ArchiveSource, Place, Start
+from raftgroup.archive.source import ArchiveSource, Destination, Start
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
@@ -47,7 +47,7 @@ class Sites:
         if followed is None:
             await members.begin(name)
         else:
-            archive, start = Archive(followed.bucket, [PUBLIC_KEY]), Start(Place(bucket, PUBLIC_KEY), None)
+            archive, start = Archive(followed.bucket, [PUBLIC_KEY]), Start(Destination(bucket, PUBLIC_KEY), None)
             await members.open(name, 1, source=ArchiveSource(members.runtime, archive, OrderBook(), start))
         group = members.groups[name]
         archiver = Archiver(group, bucket, SIGNING_KEY, OPTIONS)

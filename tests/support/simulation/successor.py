@@ -105,7 +105,7 @@ class SuccessorNode:
         world._processes.append(runtime)
         self._disk.before = runtime.before_operation
         machine = world.shape.workload.machine(2)
-        self.source = ArchiveSource(runtime, world.archive_in(world.bucket), machine, Start(place=None))
+        self.source = ArchiveSource(runtime, world.archive_in(world.bucket), machine, Start(destination=None))
         channel = successor.network.attach(self.name, runtime)
         options = world.options._replace(initial_size=len(successor.nodes))
         parts = (runtime, self._disk, DIRECTORY, channel, machine, GROUP, self.name, options, world.shape.store_options)

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.objects import public_key_of
 from raftgroup.archive.reader import Archive
-from raftgroup.archive.source import ArchiveSource, Place, Start
+from raftgroup.archive.source import ArchiveSource, Destination, Start
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups.lifecycle.lifecycle import GroupSetup
 from raftgroup.groups.member import GroupMember
@@ -40,7 +40,7 @@ class Storage(NamedTuple):
 
 
 class Source(NamedTuple):
-    """The archive from which a site starts. The site fills in the place of ``start``."""
+    """The archive from which a site starts. The site fills in the destination of ``start``."""
 
     url: str
     start: Start
@@ -88,7 +88,7 @@ class Machine(Node):
     async def _open(self, setup: GroupSetup) -> None:
         world, bucket = self.site.world, StoreAccess(self, self.storage.url)
         if (source := self.site.source) is not None:
-            start = source.start._replace(place=Place(bucket, public_key_of(self.storage.key)))
+            start = source.start._replace(destination=Destination(bucket, public_key_of(self.storage.key)))
             archive = Archive(bucket.at(source.url), world.public_keys)
             setup = setup._replace(source=ArchiveSource(setup.runtime, archive, setup.machine, start))
         group = self.group = await GroupMember.open(setup)
