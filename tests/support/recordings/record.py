@@ -140,8 +140,15 @@ def _without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
     return member
 
 
+def is_released(version: str) -> bool:
+    """Return whether a recording is final: its version has a tag, or the project has moved on to another version."""
+    if version != VERSION:
+        return True
+    return (ROOT / ".git").exists() and bool(subprocess.check_output(["git", "tag", "--list", f"v{version}"], cwd=ROOT))
+
+
 def main() -> None:
-    if subprocess.check_output(["git", "tag", "--list", f"v{VERSION}"], cwd=ROOT):
+    if is_released(VERSION):
         sys.exit(f"v{VERSION} is tagged, so its recording must not change; set the next version in pyproject.toml")
     with tempfile.TemporaryDirectory() as temporary:
         directory = Path(temporary)

@@ -20,7 +20,7 @@ from orderbook.addons.history.records import AuditRecord, Order, Position, Trade
 from orderbook.installation import missing_extra
 from orderbook.protocol.candles import Candle
 
-SCHEMA_VERSION = 3
+SCHEMA_VERSION = 3  # after a release, a change to the tables needs a new version and a migration
 CHUNK = 1000  # rows in memory, or parameters of a statement
 READERS = 4  # threads, each with a connection
 READ_SECONDS = 10.0  # ends a query that no index serves
