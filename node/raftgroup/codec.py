@@ -288,7 +288,7 @@ def _one_of(form: _Form, allowed: list[Any]) -> _Form:
 
 
 def _at(step: str, convert: Convert, value: Any) -> Any:
-    """Convert a part of a value. ``step`` is its place in the path of an error."""
+    """Convert a part of a value. ``step`` is its position in the path of an error."""
     try:
         return convert(value)
     except _Mismatch as error:
@@ -345,7 +345,7 @@ def _tuple(cls: type, elements: list[_Form]) -> _Form:
     def convert(converters: list[Convert], values: Any) -> list[Any]:
         if len(values) != len(converters):
             raise _expected(f"{len(converters)} elements", values)
-        return [_at(f"[{place}]", converters[place], value) for place, value in enumerate(values)]
+        return [_at(f"[{index}]", converters[index], value) for index, value in enumerate(values)]
 
     dumps, loads = [element.dump for element in elements], [element.load for element in elements]
     return _Form(cls, lambda value: convert(dumps, check(value)), lambda value: cls(convert(loads, _check_list(value))))

@@ -151,8 +151,8 @@ def test_a_namespaced_operator_has_only_optional_cluster_wide_access_to_nodes_an
 
 def test_each_watched_namespace_has_its_role() -> None:
     found = objects(render("--set", "namespaces={desk-a,desk-b}"))
-    places = {item["metadata"]["namespace"] for item in found if item["kind"] == "Role"}
-    assert places == {"desk-a", "desk-b", "orderbook-system"}, "the Role in orderbook-system is for the Lease"
+    namespaces = {item["metadata"]["namespace"] for item in found if item["kind"] == "Role"}
+    assert namespaces == {"desk-a", "desk-b", "orderbook-system"}, "the Role in orderbook-system is for the Lease"
 
 
 def test_write_access_to_workloads_is_not_bound_cluster_wide() -> None:

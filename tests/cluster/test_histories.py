@@ -57,14 +57,16 @@ async def test_while_the_leaders_node_loses_power(
 ) -> None:
     machines = await local_cluster()
     await group.ready(3)
-    place = await operator.node()
+    operator_node = await operator.node()
     async with trading_by_fix(group) as desk:
         async with pause_noted(desk, figures, "each gateway deleted"):
             await replace_gateways(group)
         assert desk.logons > 1
-        async with recorded(group, figures, "the leader's node crashes", tmp_path, place, {TRADER}) as recording:
+        async with recorded(
+            group, figures, "the leader's node crashes", tmp_path, operator_node, {TRADER}
+        ) as recording:
             for _ in range(rounds):
-                leader = await group.move_leader_off(place)
+                leader = await group.move_leader_off(operator_node)
                 noted = pause_noted(desk, figures, "the leader's node crashes")
                 async with noted, _without_power(group, leader, machines):
                     await desk.until_filled()

@@ -114,13 +114,13 @@ async def _is_past(moment: float) -> bool:
 async def test_the_leaders_node_loses_power(group: GroupUnderTest, operator: OperatorRelease, figures: Figures) -> None:
     machines = await local_cluster()
     await group.ready(3)
-    place = await operator.node()
-    leader = await group.move_leader_off(place)  # the operator and the client must survive the crash
+    operator_node = await operator.node()
+    leader = await group.move_leader_off(operator_node)  # the operator and the client must survive the crash
     pods = await group.pods()
     victim = pods[leader].spec.node_name
     assert [name for name, pod in pods.items() if pod.spec.node_name == victim] == [leader], "only the leader is lost"
     members = _ids(await group.status())
-    async with under_load(group, figures, "the leader's node crashes", node=place) as soak:
+    async with under_load(group, figures, "the leader's node crashes", node=operator_node) as soak:
         await machines.crash(victim)
         try:
             await soak.wait_for_progress()

@@ -101,12 +101,12 @@ async def test_a_member_on_a_lost_cluster_node_is_replaced_after_consent(
     """The test runs the exact commands that the status recommends. Kubernetes removes the pod after a minute."""
     machines = await local_cluster()
     await group.ready(3)
-    before, place = ids(await group.status()), await operator.node()
+    before, operator_node = ids(await group.status()), await operator.node()
     pods = await group.pods()
-    used = [place, *(pod.spec.node_name for pod in pods.values())]
+    used = [operator_node, *(pod.spec.node_name for pod in pods.values())]
     victim = next(name for name, pod in sorted(pods.items()) if used.count(pod.spec.node_name) == 1)
     machine = pods[victim].spec.node_name
-    async with under_load(group, figures, "a cluster node is lost permanently", node=place):
+    async with under_load(group, figures, "a cluster node is lost permanently", node=operator_node):
         await machines.crash(machine)
         try:
             pinned = await group.until(

@@ -1,4 +1,4 @@
-"""Strategies that mutate valid encodings in a few places.
+"""Strategies that mutate valid encodings in a few positions.
 
 A parser of length-prefixed or checksummed data rejects random bytes at once, so mostly valid input reaches more of its
 code. Hypothesis draws every mutation and can therefore shrink a failure to a few of them.
@@ -20,7 +20,7 @@ GROWTH_FACTOR = 200  # additional bytes per input byte: an empty array takes 1 b
 Change = Callable[[bytes, bytes], bytes]  # (input, another valid input of the same kind) -> mutated input
 
 
-def _place(data: bytes, at: int) -> int:
+def _position(data: bytes, at: int) -> int:
     return at % (len(data) + 1)
 
 
@@ -28,36 +28,36 @@ def _flip(at: int, bit: int) -> Change:
     def change(data: bytes, _: bytes) -> bytes:
         if not data:
             return data
-        place = at % len(data)
-        return data[:place] + bytes([data[place] ^ 1 << bit]) + data[place + 1 :]
+        position = at % len(data)
+        return data[:position] + bytes([data[position] ^ 1 << bit]) + data[position + 1 :]
 
     return change
 
 
 def _overwrite(at: int, new: bytes) -> Change:
     def change(data: bytes, _: bytes) -> bytes:
-        place = _place(data, at)
-        return data[:place] + new + data[place + len(new) :]
+        position = _position(data, at)
+        return data[:position] + new + data[position + len(new) :]
 
     return change
 
 
 def _insert(at: int, new: bytes) -> Change:
-    return lambda data, _: data[: _place(data, at)] + new + data[_place(data, at) :]
+    return lambda data, _: data[: _position(data, at)] + new + data[_position(data, at) :]
 
 
 def _cut(at: int, length: int) -> Change:
-    return lambda data, _: data[: _place(data, at)] + data[_place(data, at) + length :]
+    return lambda data, _: data[: _position(data, at)] + data[_position(data, at) + length :]
 
 
 def _truncate(at: int) -> Change:
-    return lambda data, _: data[: _place(data, at)]
+    return lambda data, _: data[: _position(data, at)]
 
 
 def _repeat(at: int, length: int, times: int) -> Change:
     def change(data: bytes, _: bytes) -> bytes:
-        place = _place(data, at)
-        return data[:place] + data[place : place + length] * times + data[place + length :]
+        position = _position(data, at)
+        return data[:position] + data[position : position + length] * times + data[position + length :]
 
     return change
 
@@ -66,7 +66,7 @@ def _swap(at: int, length: int, to: int) -> Change:
     """Swap two slices of the same length."""
 
     def change(data: bytes, _: bytes) -> bytes:
-        first, second = sorted((_place(data, at), _place(data, to)))
+        first, second = sorted((_position(data, at), _position(data, to)))
         if first + length > second or second + length > len(data):
             return data
         a, b = data[first : first + length], data[second : second + length]
@@ -77,10 +77,10 @@ def _swap(at: int, length: int, to: int) -> Change:
 
 def _splice(at: int, to: int) -> Change:
     """Join the start of the input to the end of the other input."""
-    return lambda data, other: data[: _place(data, at)] + other[_place(other, to) :]
+    return lambda data, other: data[: _position(data, at)] + other[_position(other, to) :]
 
 
-PLACES = st.integers(0, 1 << 16)
+POSITIONS = st.integers(0, 1 << 16)
 LENGTHS = st.integers(1, 64)
 EDGE_CASES = st.sampled_from(
     [
@@ -92,14 +92,14 @@ EDGE_CASES = st.sampled_from(
 """Bytes that often break parsers: boundary values, excessive lengths, deep nesting and unexpected msgpack types."""
 
 CHANGES: st.SearchStrategy[Change] = st.one_of(
-    st.builds(_flip, PLACES, st.integers(0, 7)),
-    st.builds(_overwrite, PLACES, EDGE_CASES | st.binary(min_size=1, max_size=8)),
-    st.builds(_insert, PLACES, EDGE_CASES | st.binary(min_size=1, max_size=16)),
-    st.builds(_cut, PLACES, LENGTHS),
-    st.builds(_truncate, PLACES),
-    st.builds(_repeat, PLACES, LENGTHS, st.integers(2, 50)),
-    st.builds(_swap, PLACES, LENGTHS, PLACES),
-    st.builds(_splice, PLACES, PLACES),
+    st.builds(_flip, POSITIONS, st.integers(0, 7)),
+    st.builds(_overwrite, POSITIONS, EDGE_CASES | st.binary(min_size=1, max_size=8)),
+    st.builds(_insert, POSITIONS, EDGE_CASES | st.binary(min_size=1, max_size=16)),
+    st.builds(_cut, POSITIONS, LENGTHS),
+    st.builds(_truncate, POSITIONS),
+    st.builds(_repeat, POSITIONS, LENGTHS, st.integers(2, 50)),
+    st.builds(_swap, POSITIONS, LENGTHS, POSITIONS),
+    st.builds(_splice, POSITIONS, POSITIONS),
 )
 
 

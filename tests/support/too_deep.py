@@ -13,5 +13,5 @@ DEEP = b"\x91" * 1000 + b"\x01"
 def frames_with_one_too_deep(values: Sequence[Any]) -> Iterator[bytes]:
     """Yield the valid frame ``values`` with each value in turn replaced by one that is nested too deeply."""
     packed = [msgpack.packb(value) for value in values]
-    for place in range(len(packed)):
-        yield bytes([0x90 + len(packed)]) + b"".join([*packed[:place], DEEP, *packed[place + 1 :]])
+    for position in range(len(packed)):
+        yield bytes([0x90 + len(packed)]) + b"".join([*packed[:position], DEEP, *packed[position + 1 :]])

@@ -35,8 +35,8 @@ class GroupArchive(f.Document):
     """The archive of this group. It is complete up to `index` and `time_ms`, except for its gaps."""
 
     url: str
-    public_key: Annotated[str | None, Field(description="verifies the objects; null until the place is claimed")]
-    moving_to: Annotated[str | None, Field(description="the new place, until the group has left `url`")]
+    public_key: Annotated[str | None, Field(description="verifies the objects; null until the URL is claimed")]
+    moving_to: Annotated[str | None, Field(description="the new URL, until the group has left `url`")]
     interval: Annotated[float, Field(description="seconds; 0 if this member has no `archive.url`")]
     index: f.Index
     time_ms: int

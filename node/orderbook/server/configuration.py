@@ -407,7 +407,7 @@ class NodeConfiguration(_Section):
         mode = self.bootstrap.mode
         if mode in ("restore", "standby") and self.archive.url is None:
             raise ValueError(
-                f"bootstrap.mode = {mode!r} requires archive.url, an empty place for the archive of the new group; "
+                f"bootstrap.mode = {mode!r} requires archive.url, an unused URL for the archive of the new group; "
                 "a copy that doesn't replace the old group has the mode 'inspect'"
             )
         if mode == "inspect" and self.archive.url is not None:

@@ -42,7 +42,7 @@ class MemberState(NamedTuple):
     version_raise: VersionRaise | None = None
     demotion: Demotion | None = None
     forced: str = ""  # what the last takeover could not do
-    unconfigured_archive: str = ""  # the place of the group's archive, if this member has no ``archive.url``
+    unconfigured_archive: str = ""  # the URL of the group's archive, if this member has no ``archive.url``
 
 
 class LogLine(NamedTuple):

@@ -39,7 +39,7 @@ class StateMachine:
             def apply(self, command: Add | Reset, context: ApplyContext) -> int: ...
 
     ``raftgroup.codec`` lists the supported annotations. Snapshots contain only ``state``, so ``apply`` must not change
-    other attributes, and a mutable object may have only one place in the state. All members must start with an equal
+    other attributes, and a mutable object may appear only once in the state. All members must start with an equal
     state and equal attributes.
 
     Attributes:
@@ -237,7 +237,7 @@ def _declared_state(machine: StateMachine) -> Any:
 
 
 def _check_unshared(state: Any, name: str) -> None:
-    """Raise TypeError if a mutable object has two places in the state. A snapshot would restore two objects."""
+    """Raise TypeError if a mutable object appears twice in the state. A snapshot would restore two objects."""
     seen: set[int] = set()
     waiting = [state]
     while waiting:

@@ -10,8 +10,8 @@ from typing import Protocol
 class Reason(StrEnum):
     UNAVAILABLE = "unavailable"  # a request to the store failed; a write may still have been executed
     DENIED = "denied"  # the credentials are missing, wrong or insufficient
-    FOREIGN = "foreign"  # another group owns the place
-    FENCED = "fenced"  # a successor has taken over, or the archive continues at another place
+    FOREIGN = "foreign"  # another group owns the URL
+    FENCED = "fenced"  # a successor has taken over, or the archive continues at another URL
     WRONG_KEY = "wrong_key"  # the archive is signed with another key
     NOT_DEMOTED = "not_demoted"  # the archive does not end with the demotion of a token
     EMPTY = "empty"

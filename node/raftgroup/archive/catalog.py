@@ -45,13 +45,13 @@ class Chain(NamedTuple):
 
     def logs_for(self, start: int, index: int) -> list[LogName]:
         """Return the objects that lead from the state at ``start`` to the first hash at or after ``index``."""
-        return self.logs[self._place(start) : self._place(index) + 1]
+        return self.logs[self._offset_of(start) : self._offset_of(index) + 1]
 
     def time_after(self, index: int) -> int:
         """Return the log time of the first cut at or after ``index``."""
-        return self.logs[self._place(index)].time_ms
+        return self.logs[self._offset_of(index)].time_ms
 
-    def _place(self, index: int) -> int:
+    def _offset_of(self, index: int) -> int:
         return bisect_left(self.logs, index, key=lambda log: log.last)
 
 
@@ -141,7 +141,7 @@ def gap_error(gap: Gap) -> ArchiveError:
 
 
 def lineage(branches: Sequence[Branch], incarnation: str) -> dict[str, int]:
-    """Return the incarnations of a history at one place, newest first, each with the last index that it contributes."""
+    """Return the incarnations of a history at one URL, newest first, each with the last index that it contributes."""
     found, limit = {}, 1 << 63
     for branch in reversed(branches):
         if branch.incarnation == incarnation:

@@ -1,7 +1,7 @@
 """Fences: the objects that end a branch, and name its successor.
 
-    claim            names the first owner of a place. It is the fence with the number 0
-    fences/NUMBER    ends the branch with this number. Its successor writes the next one, or continues at another place
+    claim            names the first owner of a URL. It is the fence with the number 0
+    fences/NUMBER    ends the branch with this number. Its successor writes the next one, or continues at another URL
 
 A fence is created only if it is absent, so a branch has at most one successor. Two rules give this successor every
 entry that the old group has reported as archived:
@@ -40,7 +40,7 @@ UNREADABLE = Fence("", "")  # an object with the name of a fence is obeyed, what
 
 
 class Fenced(ArchiveError):
-    """Another successor has ended the branch ``number`` of a place."""
+    """Another successor has ended the branch ``number`` of a URL."""
 
     def __init__(self, bucket: Bucket, number: int, fence: Fence, advice: str = "") -> None:
         names = f"names the successor {fence.successor} with the archive {fence.url}" if fence.url else "is unreadable"
@@ -63,18 +63,18 @@ async def create_fence(bucket: Bucket, number: int, fence: Fence) -> Fence:
 
 
 async def claim(bucket: Bucket, successor: str, predecessors: Collection[str] = ()) -> str:
-    """Claim an empty place, unless ``successor`` or one of ``predecessors`` owns it. Return the owner's name."""
+    """Claim an unused URL, unless ``successor`` or one of ``predecessors`` owns it. Return the owner's name."""
     found = await read_fence(bucket, CLAIM)
     if found is None and not await incarnations_in(bucket):
         await create_fence(bucket, CLAIM, Fence(successor, bucket.url))
     found = found or await read_fence(bucket, CLAIM)  # another member may have claimed it and begun to write
     if found is None or found.url != bucket.url or found.successor not in (successor, *predecessors):
-        raise ArchiveError(Reason.FOREIGN, f"{bucket.url} holds the archive of another group; choose an empty place")
+        raise ArchiveError(Reason.FOREIGN, f"{bucket.url} holds the archive of another group; choose an unused URL")
     return found.successor
 
 
 async def succeed(bucket: Bucket, number: int, successor: str, predecessors: Collection[str]) -> int:
-    """Fence the branch ``number`` for a successor at the same place, and return the number of the next one.
+    """Fence the branch ``number`` for a successor at the same URL, and return the number of the next one.
 
     Fences that name one of its ``predecessors`` are passed. Raises Fenced.
     """

@@ -1,17 +1,17 @@
-"""A running group's right to write at a place: it claims the place, opens a branch there, and obeys its fence.
+"""A running group's right to write at a URL: it claims the URL, opens a branch there, and obeys its fence.
 
-The place is replicated state, so all members write at the same one, whatever their configuration says.
+The URL is replicated state, so all members write at the same one, whatever their configuration says.
 
 =====================================  ==============================================================================
 state                                  what a member does
 =====================================  ==============================================================================
-no URL, or not the configured one      claims the configured place, which must be empty (``Claimed``)
-a second URL is claimed                fences the present branch with the name of the new place (``Left``)
+no URL, or not the configured one      claims the configured URL, which must be empty (``Claimed``)
+a second URL is claimed                fences the present branch with the name of the new URL (``Left``)
 the branch is not of its incarnation   fences that branch, unless a recovery has done so, and opens one (``Opened``)
 its branch has a fence                 demotes the group
 =====================================  ==============================================================================
 
-Each step can be repeated, by any member. During a rolling update, one with the old credentials can leave the old place.
+Each step can be repeated, by any member. During a rolling update, one with the old credentials can leave the old URL.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ class Ownership:
         await change(replica, Left(branch.url))
 
     async def _open(self, replica: Replica, old: Branch) -> None:
-        if old.url == self._bucket.url:  # otherwise the branch is needed only to leave the place
+        if old.url == self._bucket.url:  # otherwise the branch is needed only to leave the URL
             self._require_key(old)
         own, bucket = _own(replica), self.archive_of(old).bucket
         predecessors = await self._predecessors(replica)
@@ -139,7 +139,7 @@ class Ownership:
             await archive.read(name, Branch)
 
     async def obey_fence(self, replica: Replica, branch: Branch) -> None:
-        """If the branch has a fence, raise Fenced. Demote the group, unless it has left the place itself."""
+        """If the branch has a fence, raise Fenced. Demote the group, unless it has left the URL itself."""
         bucket = self.archive_of(branch).bucket
         if (found := await read_fence(bucket, branch.number)) is None:
             return
@@ -189,7 +189,7 @@ class Ownership:
     def _require_key(self, branch: Branch) -> None:
         if branch.public_key != self.public_key:
             keys = f"{branch.url} has the public key {branch.public_key}, but this member has {self.public_key}"
-            raise ArchiveError(Reason.WRONG_KEY, f"{keys}; a new key needs a new place")
+            raise ArchiveError(Reason.WRONG_KEY, f"{keys}; a new key needs a new URL")
 
     async def _predecessors(self, replica: Replica) -> list[str]:
         """Return the earlier names of this group in claims and fences, as far as this member knows them."""
@@ -206,9 +206,9 @@ class Ownership:
 
 
 async def abandon(replica: Replica, url: str, principal: str) -> None:
-    """Leave the place ``url`` without a fence, for a new place or for none. Raises GroupError.
+    """Leave the URL ``url`` without a fence, for a new URL or for none. Raises GroupError.
 
-    A takeover from this place would lack all later entries, and would not stop the group.
+    A takeover from this URL would lack all later entries, and would not stop the group.
     """
     await change(replica, Left(url, is_forced=True), principal)
 

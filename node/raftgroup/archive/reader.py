@@ -38,7 +38,7 @@ class Archive:
     """The objects of a bucket that one of ``keys`` has signed.
 
     ``ignored`` are the incarnations whose folders had no such branch when they were last listed. Without
-    ``accepts_copy``, these include the branches that were written at another place.
+    ``accepts_copy``, these include the branches that were written at another URL.
     """
 
     def __init__(self, bucket: Bucket, keys: PublicKeys, accepts_copy: bool = True) -> None:
@@ -63,7 +63,7 @@ class Archive:
             if folder not in self.known and (branch := await self._find_branch(folder)) is not None:
                 self.known[folder] = branch
         signed = [self.known[folder] for folder in folders if folder in self.known]
-        # Signed objects of another place can be copied here. They count only if the whole archive is a copy.
+        # Signed objects of another URL can be copied here. They count only if the whole archive is a copy.
         branches = [branch for branch in signed if branch.url == self.bucket.url]
         branches = branches or (signed if self._accepts_copy else [])
         self.ignored = sorted({*folders} - {branch.incarnation for branch in branches})
@@ -114,7 +114,7 @@ class Archive:
                 found = map(SnapshotName.parse, await self.bucket.names(f"{each}/snapshots"))
                 snapshots += [snapshot for snapshot in found if snapshot is not None and 0 < snapshot.index <= last]
         if not after and all(log.last <= branches[0].shared for log in logs):
-            logs = []  # they were copied from the previous place, which has more
+            logs = []  # they were copied from the previous URL, which has more
         return Catalog(incarnation, snapshots, logs)
 
     async def _newest(self, branches: list[Branch], known: str) -> str:
@@ -148,10 +148,10 @@ async def index_of(archive: Archive, catalog: Catalog, target: Target) -> int:
 
 async def _last_until(archive: Archive, chain: Chain, time_ms: int) -> int:
     """Return the last entry of a chain with a known log time up to ``time_ms``, or 0."""
-    for place, name in reversed(list(enumerate(chain.logs))):
+    for offset, name in reversed(list(enumerate(chain.logs))):
         if name.time_ms <= time_ms:
             return name.last
-        before = chain.logs[place - 1] if place else LogName(0, 0, 0, "")
+        before = chain.logs[offset - 1] if offset else LogName(0, 0, 0, "")
         if before.time_ms <= time_ms or before.time_ms > name.time_ms:  # or log time was set back in this object
             entries = [entry for entry in (await archive.read(name, Log)).entries if entry.index > before.last]
             with reading(name):

@@ -144,7 +144,7 @@ class Archiver:
         self._tasks = [
             runtime.spawn(_repeat(self._cut_if_due, POLL_SECONDS), "cut the log for the archive"),
             runtime.spawn(_repeat(self._write_if_due, POLL_SECONDS), "write the archive"),
-            runtime.spawn(_repeat(self._advance_ownership, POLL_SECONDS), "own the place of the archive"),
+            runtime.spawn(_repeat(self._advance_ownership, POLL_SECONDS), "own the URL of the archive"),
             runtime.spawn(_repeat(self._watch, options.interval), "watch the archive"),
         ]
 
@@ -370,7 +370,7 @@ class Archiver:
             await self._renew_snapshot(replica, branch)
         else:
             await self.ownership.repair(replica, branch)
-            await self._start_chain(replica, branch, replace(position, holes=archive.holes), state.cuts, is_stored)
+            await self._start_chain(replica, branch, replace(position, holes=state.holes), state.cuts, is_stored)
 
     def _may_write_from(self, replica: Replica, position: Position) -> bool:
         """Return whether the member still takes part, and no other writer has advanced the position."""

@@ -76,7 +76,7 @@ def own_dial_wins(own_name: str, peer_name: str) -> bool:
     return own_name < peer_name
 
 
-class Place(NamedTuple):
+class Location(NamedTuple):
     """Where a process runs. ``machine`` is empty if the process didn't send it."""
 
     address: str
@@ -90,8 +90,8 @@ class NameConflict(NamedTuple):
     """Two processes have the name of one member."""
 
     name: str
-    kept: Place  # of the process that connected first
-    refused: Place  # of the other one, which keeps trying
+    kept: Location  # of the process that connected first
+    refused: Location  # of the other one, which keeps trying
 
 
 class NameOwnership:

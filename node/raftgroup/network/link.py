@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, Protocol
 
 from raftgroup.network import messages
-from raftgroup.network.admission import Place
+from raftgroup.network.admission import Location
 from raftgroup.network.connection import Connection
 from raftgroup.network.messages import CONTROL, ControlKind, Hello, MalformedMessage, Opening, Reason, Role, records
 from raftgroup.network.types import PeerStatistics
@@ -116,22 +116,22 @@ class Link:
         return self.peer.name if self.peer is not None else self.remote
 
     @property
-    def place(self) -> Place:
+    def location(self) -> Location:
         """The listening address and the machine that the peer reported."""
         if self.peer is None:
-            return Place(self.remote, "")
-        return _place(self.peer, self.remote.rpartition(":")[0] if self.dialled else self.remote)
+            return Location(self.remote, "")
+        return _location(self.peer, self.remote.rpartition(":")[0] if self.dialled else self.remote)
 
     @property
-    def seen_place(self) -> Place:
-        """Like ``place``, but with the connection's remote host, since two processes may report the same host name."""
+    def seen_location(self) -> Location:
+        """Like ``location``, but with the connection's remote host, since two processes may report one host name."""
         assert self.peer is not None
-        return _place(_without_host(self.peer), self.connection.remote_host)
+        return _location(_without_host(self.peer), self.connection.remote_host)
 
     @property
-    def own_place(self) -> Place:
-        """The place of this process, with the connection's local host."""
-        return _place(_without_host(self._own), self.connection.local_host)
+    def own_location(self) -> Location:
+        """The location of this process, with the connection's local host."""
+        return _location(_without_host(self._own), self.connection.local_host)
 
     @property
     def dial(self) -> int:
@@ -334,12 +334,12 @@ def _problem_between(own: Hello, peer: Hello) -> tuple[Reason, str] | None:
     return None
 
 
-def _place(hello: Hello, seen: str) -> Place:
-    """Return the place of the sender of ``hello``. If its address has no host, use ``seen``."""
+def _location(hello: Hello, seen: str) -> Location:
+    """Return the location of the sender of ``hello``. If its address has no host, use ``seen``."""
     host, _, port = hello.address.rpartition(":")
     if not host:
         host = f"[{seen}]" if ":" in seen and not seen.startswith("[") else seen
-    return Place(f"{host}:{port}" if port else host, hello.machine)
+    return Location(f"{host}:{port}" if port else host, hello.machine)
 
 
 def _without_host(hello: Hello) -> Hello:

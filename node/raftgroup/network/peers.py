@@ -344,8 +344,8 @@ class Peers:
             problem = why_refused(_claim(link, last), _claim(live)._replace(answers=live is not link.silent))
             if problem is not None:
                 if problem[0] is Reason.NAME_TAKEN and link.proven:
-                    self.names.report(NameConflict(name, live.seen_place, link.seen_place))
-                    return Reason.NAME_TAKEN, f"the process at {live.seen_place} has the name {name}"
+                    self.names.report(NameConflict(name, live.seen_location, link.seen_location))
+                    return Reason.NAME_TAKEN, f"the process at {live.seen_location} has the name {name}"
                 return problem
         self._live[name] = link
         self._proving.pop(name, None)
@@ -423,7 +423,7 @@ class Peers:
         self._log_end(link, reason, detail)
         name = link.name
         if reason is Reason.NAME_TAKEN and name == self.name:
-            self.names.report(NameConflict(name, link.own_place, link.seen_place))
+            self.names.report(NameConflict(name, link.own_location, link.seen_location))
         if self._proving.get(name) is link:
             del self._proving[name]
         for channel in list(self._channels.values()):
@@ -470,7 +470,7 @@ class Peers:
 
     def _share_address(self, link: Link) -> None:
         """Store where the peer listens. If this is new, send it to the other peers."""
-        entry = link.name, link.place.address
+        entry = link.name, link.location.address
         if is_address(entry[1]) and self.discovery.connected(*entry):
             for other in list(self._live.values()):
                 if other is not link:

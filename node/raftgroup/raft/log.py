@@ -35,9 +35,9 @@ class Log:
         self._start = 0  # bytes before the first entry
         self._ends: list[int] = []  # bytes up to the end of each entry
         term = offset_term
-        for place, entry in enumerate(entries, offset + 1):
-            if entry.index != place or entry.term < term:
-                raise ValueError(f"entry {entry.index} of term {entry.term} can't follow {place - 1} of term {term}")
+        for expected, entry in enumerate(entries, offset + 1):
+            if entry.index != expected or entry.term < term:
+                raise ValueError(f"entry {entry.index} of term {entry.term} can't follow {expected - 1} of term {term}")
             term = entry.term
         self.append(entries)
 
@@ -51,11 +51,11 @@ class Log:
 
     def term_at(self, index: int) -> int | None:
         """Return the term of the entry at ``index``, or None if it is compacted or beyond the end."""
-        place = index - self.offset
-        if place == 0:
+        position = index - self.offset
+        if position == 0:
             return self.offset_term
-        if 0 < place <= len(self._entries):
-            _, term, _, _ = self._entries[place - 1]
+        if 0 < position <= len(self._entries):
+            _, term, _, _ = self._entries[position - 1]
             return term
         return None
 
@@ -77,19 +77,19 @@ class Log:
         """Return the size of all entries after ``index``."""
         if not self._entries:
             return 0
-        place = index - self.offset
-        return self._ends[-1] - (self._ends[place - 1] if place > 0 else self._start)
+        position = index - self.offset
+        return self._ends[-1] - (self._ends[position - 1] if position > 0 else self._start)
 
     def tail(self, last: int, max_bytes: int) -> int:
         """Return the lowest index ``i`` such that the entries ``i + 1 .. last`` fit into ``max_bytes``.
 
         If the entry at ``last`` is too large, return ``last``. ``last`` must be in the log or equal ``offset``.
         """
-        place = last - self.offset
-        if place == 0:
+        position = last - self.offset
+        if position == 0:
             return last
-        kept = bisect_left(self._ends, self._ends[place - 1] - max_bytes, 0, place)
-        return self.offset + (0 if self._ends[place - 1] - self._start <= max_bytes else kept + 1)
+        kept = bisect_left(self._ends, self._ends[position - 1] - max_bytes, 0, position)
+        return self.offset + (0 if self._ends[position - 1] - self._start <= max_bytes else kept + 1)
 
     def append(self, entries: Sequence[Entry]) -> None:
         """Append entries, which must follow the last one."""
@@ -113,9 +113,9 @@ class Log:
         """Remove ``index`` and everything after it. Raises ConsensusViolated if it is committed."""
         if index <= self.commit:
             raise ConsensusViolated(f"the leader replaces entry {index}, but entries up to {self.commit} are committed")
-        place = index - self.offset - 1
-        del self._entries[place:]
-        del self._ends[place:]
+        position = index - self.offset - 1
+        del self._entries[position:]
+        del self._ends[position:]
         self.last_index = index - 1
 
     def commit_to(self, index: int) -> bool:
@@ -129,13 +129,13 @@ class Log:
 
     def compact(self, index: int) -> None:
         """Remove the entries up to ``index``, which must be committed. The byte counts of the others don't change."""
-        place = index - self.offset
-        if place <= 0:
+        position = index - self.offset
+        if position <= 0:
             return
-        self.offset_term = self._entries[place - 1].term
-        self._start = self._ends[place - 1]
-        del self._entries[:place]
-        del self._ends[:place]
+        self.offset_term = self._entries[position - 1].term
+        self._start = self._ends[position - 1]
+        del self._entries[:position]
+        del self._ends[:position]
         self.offset = index
 
     def restart_after(self, index: int, term: int) -> None:

@@ -153,7 +153,7 @@ def _check_against(current: Configuration, target: Configuration) -> None:
 
 
 def _repeated(values: Sequence[T]) -> list[T]:
-    return [value for place, value in enumerate(values) if value in values[:place]]
+    return [value for index, value in enumerate(values) if value in values[:index]]
 
 
 def encode(configuration: Configuration) -> bytes:

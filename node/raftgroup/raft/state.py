@@ -85,8 +85,8 @@ class State:
         message from the leader restores the normal timeout.
         """
         voters = [voter for voter in sorted(self.active.voters) if voter != self.leader]
-        place = voters.index(self.id) if self.id in voters else len(voters)
-        left = min(2 * place + self.config.draw(1, 3), self.config.election_ticks - 1)
+        rank = voters.index(self.id) if self.id in voters else len(voters)
+        left = min(2 * rank + self.config.draw(1, 3), self.config.election_ticks - 1)
         if self.timeout - self.elapsed > left:
             self.elapsed = self.config.election_ticks
             self.timeout = self.config.election_ticks + left
@@ -168,8 +168,8 @@ def _recovered_log(snapshot: SnapshotMeta | None, entries: Sequence[Entry]) -> L
         return Log(0, 0, entries)
     if not entries or entries[0].index > snapshot.index:
         return Log(snapshot.index, snapshot.term, entries)
-    place = snapshot.index - entries[0].index
-    if place < len(entries) and entries[place].term == snapshot.term:
+    position = snapshot.index - entries[0].index
+    if position < len(entries) and entries[position].term == snapshot.term:
         first = entries[0]
         return Log(first.index, first.term, entries[1:])
     return Log(snapshot.index, snapshot.term, ())

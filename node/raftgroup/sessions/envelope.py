@@ -62,7 +62,7 @@ class EntryType(IntEnum):
     ARCHIVE_CUT = 15  # an object of the archive ends at a consistency check; body: ``groups.state.archive_state.Cut``
     ARCHIVED = 16  # the archive is complete up to an index; body: ``groups.state.archive_state.Position``
     RESTORED = 17  # like RECOVERY, in a group that started from an archive; only the first one has an effect
-    ARCHIVE_CHANGED = 18  # the place of the archive, or a hole in it; body: ``groups.state.archive_state.Change``
+    ARCHIVE_CHANGED = 18  # the URL of the archive, or a hole in it; body: ``groups.state.archive_state.Change``
     DEMOTE = 19  # no commands are executed any more; body: msgpack str, the fence that was found, or empty
     UNDEMOTE = 20
 

@@ -223,9 +223,9 @@ class Sessions:
 
     def _mix_changed(self) -> None:
         for s in self._changed.values():
-            places = (s.kept[0].result.log_index, s.kept[-1].result.log_index) if s.kept else ()
+            indexes = (s.kept[0].result.log_index, s.kept[-1].result.log_index) if s.kept else ()
             terms = (s.id, s.principal, s.role, s.timeout_ms, s.cancel_on_close)
-            new = mix(*terms, s.active_ms, s.last, s.acked, len(s.kept), s.kept_bytes, *places)
+            new = mix(*terms, s.active_ms, s.last, s.acked, len(s.kept), s.kept_bytes, *indexes)
             self._hash = (self._hash - s.mix + new) & HASH_MASK
             s.mix = new
         self._changed.clear()

@@ -14,7 +14,7 @@ A record starts at a multiple of 8 and contains, in little-endian order:
         32         payload, then zeros up to a multiple of 8
 
 The CRC includes the position of the record and the CRC of the previous one. A record is therefore valid only in its
-place, data left from another file is never accepted, and a loss in the middle breaks the chain. Because the previous
+position, data left from another file is never accepted, and a loss in the middle breaks the chain. Because the previous
 CRC is also stored, each record can be checked alone, so valid records are found after a damaged one.
 
     type        payload
@@ -42,10 +42,10 @@ HEAD_BYTES = 32
 _HEAD = Struct("<IIIBBHQQ")
 _AFTER_CRC = Struct("<IIBBHQQ")
 _CRC = Struct("<I")
-_PLACE = Struct("<Q")
+_UINT64 = Struct("<Q")
 _HARD_STATE = Struct("<QQQ")
 MARK_SIGNATURE = int.from_bytes(b"RFGMARK\x01", "little")
-_MARK_BYTES = _PLACE.pack(MARK_SIGNATURE)
+_MARK_BYTES = _UINT64.pack(MARK_SIGNATURE)
 _MARK_FIELD = 24
 _PADDING = [bytes(count) for count in range(8)]
 
@@ -83,13 +83,13 @@ class Encoder:
     def __init__(self, segment: int, offset: int, crc: int) -> None:
         self.offset = offset
         self.crc = crc
-        self._seed = crc32(_PLACE.pack(segment))
+        self._seed = crc32(_UINT64.pack(segment))
         self._parts: list[bytes] = []
 
     def _add(self, type_: int, kind: int, index: int, term: int, payload: bytes) -> None:
         length = len(payload)
         head = _AFTER_CRC.pack(self.crc, length, type_, kind, 0, index, term)
-        self.crc = crc32(payload, crc32(head, crc32(_PLACE.pack(self.offset), self._seed)))
+        self.crc = crc32(payload, crc32(head, crc32(_UINT64.pack(self.offset), self._seed)))
         padding = -length & 7
         self._parts += (_CRC.pack(self.crc), head, payload, _PADDING[padding])
         self.offset += HEAD_BYTES + length + padding
@@ -123,13 +123,13 @@ def read_records(data: bytes, segment: int, offset: int, crc: int) -> Iterator[R
     view = memoryview(data)
     total = len(data)
     last = total - HEAD_BYTES
-    seed = crc32(_PLACE.pack(segment))
-    unpack, place = _HEAD.unpack_from, _PLACE.pack
+    seed = crc32(_UINT64.pack(segment))
+    unpack, pack = _HEAD.unpack_from, _UINT64.pack
     while offset <= last:
         stored, previous, length, type_, kind, _, index, term = unpack(data, offset)
         body = offset + HEAD_BYTES
         end = body + length
-        if previous != crc or end > total or crc32(view[offset + 4 : end], crc32(place(offset), seed)) != stored:
+        if previous != crc or end > total or crc32(view[offset + 4 : end], crc32(pack(offset), seed)) != stored:
             return
         crc = stored
         offset = end + (-end & 7)
@@ -138,13 +138,13 @@ def read_records(data: bytes, segment: int, offset: int, crc: int) -> Iterator[R
 
 def last_mark(data: bytes, segment: int, start: int) -> int | None:
     """Return the offset in the last valid mark at or after ``start``, even if the records around it are damaged."""
-    seed = crc32(_PLACE.pack(segment))
+    seed = crc32(_UINT64.pack(segment))
     position = len(data)
     while (position := data.rfind(_MARK_BYTES, start, position + len(_MARK_BYTES) - 1)) >= 0:
         offset = position - _MARK_FIELD
         if offset >= start and not offset & 7:
             stored, _, length, type_, _, _, durable, _ = _HEAD.unpack_from(data, offset)
             body = memoryview(data)[offset + 4 : offset + HEAD_BYTES]
-            if type_ == _MARK and not length and crc32(body, crc32(_PLACE.pack(offset), seed)) == stored:
+            if type_ == _MARK and not length and crc32(body, crc32(_UINT64.pack(offset), seed)) == stored:
                 return int(durable)
     return None

@@ -32,8 +32,10 @@ def workload(group: OrderBookGroup, history: History) -> Workload:
     if group.spec.tls.auto:
         secrets["tls"] = secret_volume(names.addon_secret(group.name), *_TLS_FILES)
         variables["TLS__CERTIFICATE"], variables["TLS__KEY"] = (f"{SECRETS}/tls/{file}" for file in _TLS_FILES)
-    places = {"archive": group.spec.archive, "bootstrap": group.spec.bootstrap and group.spec.bootstrap.source}
-    if stores := {name: {**secret_volume(place.secret), "optional": True} for name, place in places.items() if place}:
+    archives = {"archive": group.spec.archive, "bootstrap": group.spec.bootstrap and group.spec.bootstrap.source}
+    if stores := {
+        name: {**secret_volume(archive.secret), "optional": True} for name, archive in archives.items() if archive
+    }:
         secrets |= stores
         variables["ARCHIVE__CREDENTIALS"] = ":".join(f"{SECRETS}/{name}" for name in stores)
     if history.retention_days:

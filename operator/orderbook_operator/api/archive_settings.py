@@ -10,7 +10,7 @@ from orderbook_operator.api.model import ATOMIC_LIST, Model, Rule
 from orderbook_operator.api.pod_settings import ObjectName
 from orderbook_operator.api.scalars import Duration, DurationBetween, TextLike
 
-# One spelling for each place, so that URLs can be compared. Kubernetes would expand a "$" in a variable of a pod.
+# One spelling for each archive, so that URLs can be compared. Kubernetes would expand a "$" in a variable of a pod.
 ArchiveUrl = Annotated[
     str,
     TextLike(

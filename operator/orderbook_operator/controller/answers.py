@@ -170,7 +170,7 @@ def _cut(text: str | None) -> str:
 
 
 def _conflict(conflict: responses.NameConflict) -> NameConflict:
-    kept, refused = (ProcessLocation(place.address, place.machine) for place in (conflict.kept, conflict.refused))
+    kept, refused = (ProcessLocation(each.address, each.machine) for each in (conflict.kept, conflict.refused))
     return NameConflict(conflict.name, kept, refused)
 
 

@@ -55,7 +55,7 @@ def problems(observed: Observation) -> list[Wait]:
 
 
 def public_key(observed: Observation) -> str | None:
-    """Return the key of the archive's place. Until the group has one, return the key that it will use."""
+    """Return the key of the archive's URL. Until the group has one, return the key that it will use."""
     group, known = observed.group, observed.resource.status.archive_public_key
     if not _has_archive(observed):
         return None

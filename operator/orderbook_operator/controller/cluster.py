@@ -273,8 +273,8 @@ def _unchanged(_client: Any, document: Json) -> Json:
 
 def _path(kind: Kind, namespace: str, name: str = "", subresource: str = "") -> str:
     front = f"/apis/{kind.api_version}" if "/" in kind.api_version else f"/api/{kind.api_version}"
-    place = f"/namespaces/{namespace}" if kind.namespaced else ""
-    return f"{front}{place}/{kind.plural}" + (f"/{name}" if name else "") + (f"/{subresource}" if subresource else "")
+    scope = f"/namespaces/{namespace}" if kind.namespaced else ""
+    return f"{front}{scope}/{kind.plural}" + (f"/{name}" if name else "") + (f"/{subresource}" if subresource else "")
 
 
 def _error_of(what: str, error: ApiException) -> ClusterError:

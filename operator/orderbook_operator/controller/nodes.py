@@ -298,8 +298,8 @@ def _parsing(pod: str) -> Iterator[None]:
         yield
     except ValidationError as error:
         first = error.errors()[0]
-        place = ".".join(map(str, first["loc"]))[:100]
-        raise UnexpectedAnswer(f"unexpected answer of {pod}: {place}: {first['msg']}") from error
+        path = ".".join(map(str, first["loc"]))[:100]
+        raise UnexpectedAnswer(f"unexpected answer of {pod}: {path}: {first['msg']}") from error
 
 
 @asynccontextmanager

@@ -167,8 +167,8 @@ class ObservedArchive:
     lag_seconds     age of the oldest change that is not archived
     overflowed      the leader has dropped entries that are not archived
     last_gap        first and last missing index of the newest gap
-    public_key      verifies the objects at ``url``; "" until the group has claimed this place
-    moving_to       a new place that the group has claimed, until it has left the present one
+    public_key      verifies the objects at ``url``; "" until the group has claimed this URL
+    moving_to       a new URL that the group has claimed, until it has left the present one
     last_hole       the last damage that the group has found in its newest chain
     """
 

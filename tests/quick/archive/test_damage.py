@@ -33,12 +33,14 @@ def test_an_object_is_valid_only_under_its_name_and_with_its_key():
         decode("name", data, Snapshot, [public_key_of(OTHER_KEY)])
     with pytest.raises(Damaged, match="checksum"):
         decode("other", data, Snapshot, None)
-    for place in range(len(data)):
+    for offset in range(len(data)):
         with pytest.raises(Damaged):
-            decode("name", data[:place] + bytes([data[place] ^ 1]) + data[place + 1 :], Snapshot, [public_key_of(KEY)])
+            decode(
+                "name", data[:offset] + bytes([data[offset] ^ 1]) + data[offset + 1 :], Snapshot, [public_key_of(KEY)]
+            )
 
 
-@pytest.mark.parametrize("key", [OTHER_KEY, KEY], ids=["forged", "copied from another place"])
+@pytest.mark.parametrize("key", [OTHER_KEY, KEY], ids=["forged", "copied from another url"])
 @on_sites
 async def test_a_foreign_branch_is_ignored_and_reported(sites, key):
     site, forger = await sites.begin(), await sites.begin("x", size=3, key=key)
@@ -46,8 +48,10 @@ async def test_a_foreign_branch_is_ignored_and_reported(sites, key):
     await forger.lose_majority()
     await forger.recover()  # its branch has a higher number
     await forger.add_safely(1000)
-    sites.place("a").objects |= {name: sites.place("x").objects[name] for name in sites.objects("x", "") if "-" in name}
-    sites.place("a").objects |= {
+    sites.bucket_at("a").objects |= {
+        name: sites.bucket_at("x").objects[name] for name in sites.objects("x", "") if "-" in name
+    }
+    sites.bucket_at("a").objects |= {
         "notes.txt": b"",
         "photos/cat.png": b"",
         f"{site.archive.branch.incarnation}/log/x": b"",
@@ -63,9 +67,9 @@ async def test_a_foreign_branch_is_ignored_and_reported(sites, key):
 async def test_an_archive_without_the_key_can_be_read_unverified(sites):
     await (await sites.begin(key=OTHER_KEY)).add_safely(1)
     with pytest.raises(ArchiveError) as caught:
-        await Archive(sites.place("a"), [public_key_of(KEY)]).catalog()
+        await Archive(sites.bucket_at("a"), [public_key_of(KEY)]).catalog()
     assert caught.value.reason is Reason.WRONG_KEY
-    assert (await Archive(sites.place("a"), None).catalog()).chains
+    assert (await Archive(sites.bucket_at("a"), None).catalog()).chains
 
 
 @pytest.mark.parametrize("how", ["missing", "damaged"])
@@ -74,7 +78,7 @@ async def test_no_small_object_is_needed(sites, how):
     site = await sites.begin()
     await site.add_safely(1, 2)
     for name in ("claim", *sites.objects("a", "branch")):
-        spoil(sites.place("a").objects, name, how)
+        spoil(sites.bucket_at("a").objects, name, how)
     await site.add_safely(4)
     assert await (await (await sites.restore("a", "b")).online()).total() == 7
 
@@ -84,7 +88,7 @@ async def test_no_small_object_is_needed(sites, how):
 async def test_a_standby_continues_from_a_later_snapshot(sites, how):
     site = await sites.begin()
     await site.add_safely(1, 2, 4)
-    spoil(sites.place("a").objects, sites.objects("a", "log")[-2], how)
+    spoil(sites.bucket_at("a").objects, sites.objects("a", "log")[-2], how)
     standby = await sites.standby("a", "b")
     with pytest.raises(PromotionRefused, match="can be replayed only up to"):
         await standby.promote()
@@ -100,7 +104,7 @@ async def test_an_invalid_object_at_the_end_needs_force(sites):
     site = await sites.begin()
     await site.add_safely(1, 2)
     await site.stop()
-    spoil(sites.place("a").objects, sites.objects("a", "log")[-1], "damaged")
+    spoil(sites.bucket_at("a").objects, sites.objects("a", "log")[-1], "damaged")
     refused = await sites.restore("a", "b")
     assert (await eventually(lambda: refused.source.problem)).reason is Reason.DAMAGED
     await refused.stop()
@@ -114,8 +118,8 @@ async def test_a_restore_passes_a_damaged_snapshot_and_an_invalid_object_among_v
     await site.add_safely(1, 2)
     await site.archive_a_snapshot()
     end = await site.add_safely(4)
-    spoil(sites.place("a").objects, sites.objects("a", "snapshots")[0], "damaged")
-    sites.place("a").objects[str(LogName(end, 1, 5, site.archive.branch.incarnation))] = b"junk"
+    spoil(sites.bucket_at("a").objects, sites.objects("a", "snapshots")[0], "damaged")
+    sites.bucket_at("a").objects[str(LogName(end, 1, 5, site.archive.branch.incarnation))] = b"junk"
     assert await inspected_total(sites) == 7
 
 
@@ -123,7 +127,7 @@ async def test_a_restore_passes_a_damaged_snapshot_and_an_invalid_object_among_v
 async def test_a_writer_passes_names_that_invalid_objects_have_taken(sites):
     site = await sites.begin()
     await site.add_safely(1)
-    bucket, taken = sites.place("a"), []
+    bucket, taken = sites.bucket_at("a"), []
 
     def take_name(name, _data):
         if not taken and (LogName.parse(name) or SnapshotName.parse(name)):
@@ -148,30 +152,30 @@ async def test_an_idle_group_finds_a_hole_and_begins_a_new_chain(sites, kind, ho
     await site.archive_a_snapshot()
     await site.add_safely(2, 4)
     assert await site.archiver.check() == ""
-    spoil(sites.place("a").objects, sites.objects("a", kind)[-2 if kind == "log" else -1], how)
+    spoil(sites.bucket_at("a").objects, sites.objects("a", kind)[-2 if kind == "log" else -1], how)
     await asyncio.sleep(12)
     assert (site.archive.holes, how in site.archive.last_hole) == (1, True)
     assert (await site.archiver.check(), await inspected_total(sites)) == ("", 7)
 
 
 @on_sites
-async def test_a_group_fills_an_emptied_place_again(sites):
+async def test_a_group_fills_an_emptied_url_again(sites):
     site = await sites.begin()
     await site.add_safely(1)
-    sites.place("a").objects.clear()
+    sites.bucket_at("a").objects.clear()
     assert "is missing" in await site.archiver.check()
     await site.add_safely(2)
     assert await inspected_total(sites) == 3
 
 
-async def open_without_objects(site, sites, place, key=KEY):
+async def open_without_objects(site, sites, url, key=KEY):
     """Let the first member open a branch, but write nothing to it."""
-    site.configure(place, key, only=0)
+    site.configure(url, key, only=0)
     site.archiver.close()
     while site.archiver.ownership.has_work(site.group.replica):
         await site.archiver.ownership.advance(site.group.replica)
     site.archivers.clear()
-    return sites.place(place).objects
+    return sites.bucket_at(url).objects
 
 
 @pytest.mark.parametrize("last", [1, 1 << 64])
@@ -186,14 +190,14 @@ async def test_a_forged_name_does_not_make_a_branch_without_objects_the_newest(s
     objects = await open_without_objects(site, sites, "a")
     branch = site.archive.branch
     objects[str(LogName(last, 1, 0, branch.incarnation))] = b"junk"
-    assert (await Archive(sites.place("a"), [public_key_of(KEY)]).catalog()).incarnation == branch.parent
+    assert (await Archive(sites.bucket_at("a"), [public_key_of(KEY)]).catalog()).incarnation == branch.parent
 
 
 @on_sites
-async def test_old_objects_that_are_copied_to_a_new_place_are_not_its_archive(sites):
+async def test_old_objects_that_are_copied_to_a_new_url_are_not_its_archive(sites):
     site = await sites.begin()
     await site.add_safely(1)
-    early = {name: sites.place("a").objects[name] for name in sites.objects("a", "log")}
+    early = {name: sites.bucket_at("a").objects[name] for name in sites.objects("a", "log")}
     await site.add_safely(2)
     (await open_without_objects(site, sites, "b")).update(early)
     assert await (await (await sites.restore("a", "c", supersede=True)).online()).total() == 3
@@ -201,7 +205,7 @@ async def test_old_objects_that_are_copied_to_a_new_place_are_not_its_archive(si
 
 @on_sites
 async def test_nothing_is_safe_while_an_invalid_object_has_the_name_of_the_branch(sites):
-    bucket = sites.place("a")
+    bucket = sites.bucket_at("a")
     bucket.on_create = lambda name, _data: name.endswith("/branch") and bucket.objects.setdefault(name, b"junk")
     site = await sites.begin()
     with pytest.raises(TimeoutError):

@@ -16,7 +16,7 @@ FENCE = "fences/000001"
 
 
 async def recover_and_stop(sites):
-    """Return the second incarnation at the place "a". Each of the two has archived a command."""
+    """Return the second incarnation at the URL "a". Each of the two has archived a command."""
     site = await sites.begin(size=3)
     await site.add_safely(1)
     await site.lose_majority()
@@ -84,7 +84,7 @@ async def test_of_two_standbys_only_one_is_promoted_and_the_other_can_supersede_
     await first.add_safely(2)
     with pytest.raises(PromotionRefused, match="with the archive memory://b"):
         await second.promote(force=True)
-    assert not sites.place("c").objects
+    assert not sites.bucket_at("c").objects
     await second.promote(supersede=True)
     assert (await second.total(), second.takeovers[-1]) == (3, [3, 1])
     assert second.archive.branch.parent_url == "memory://b"
@@ -109,14 +109,14 @@ async def test_a_recovery_that_has_archived_nothing_counts_as_a_predecessor(site
     incarnation = await recover_and_stop(sites)
     for name in sites.objects("a", "log"):
         if name.startswith(incarnation):
-            del sites.place("a").objects[name]
+            del sites.bucket_at("a").objects[name]
     assert (await (await sites.restore("a", "b")).online()).takeovers == [[1, 2]]
 
 
 @on_sites
 async def test_a_takeover_does_not_pass_a_branch_that_it_cannot_read(sites):
     incarnation = await recover_and_stop(sites)
-    objects = sites.place("a").objects
+    objects = sites.bucket_at("a").objects
     objects |= {name: b"damaged" for name in objects if name.startswith(incarnation)}
     assert "its branch is damaged" in str(await refusal_of(await sites.restore("a", "b", supersede=True)))
 
@@ -127,12 +127,12 @@ async def test_a_forged_successor_cannot_offer_an_outdated_copy(sites):
     await old.add_safely(1)
     site = await (await sites.restore("a", "b")).online()
     await site.add_safely(2)
-    copy = {name: data for name, data in sites.place("b").objects.items() if name.count("/") > 1}
+    copy = {name: data for name, data in sites.bucket_at("b").objects.items() if name.count("/") > 1}
     await site.add_safely(4)
     to_copy, further = (b'{"successor": "%s", "url": "memory://%s"}' % (b"0" * 32, name) for name in (b"x", b"y"))
-    sites.place("b").objects["fences/000002"] = to_copy
-    sites.place("x").objects |= {**copy, "claim": to_copy, FENCE: further, "fences/000002": further}
-    sites.place("y").objects["claim"] = further
+    sites.bucket_at("b").objects["fences/000002"] = to_copy
+    sites.bucket_at("x").objects |= {**copy, "claim": to_copy, FENCE: further, "fences/000002": further}
+    sites.bucket_at("y").objects["claim"] = further
     assert (await refusal_of(await sites.restore("a", "c", supersede=True))).reason is Reason.WRONG_KEY
 
 
@@ -148,21 +148,21 @@ async def test_superseding_needs_the_key_of_the_successor(sites):
 async def test_a_forged_fence_stops_a_group_until_it_is_deleted(sites, fence):
     site = await sites.begin()
     await site.add_safely(1)
-    sites.place("a").objects[FENCE] = fence
+    sites.bucket_at("a").objects[FENCE] = fence
     await assert_fenced(site)
     restore = await sites.restore("a", "b", supersede=True)
     assert "can't be found" in str(await refusal_of(restore))
     await restore.stop()
     with pytest.raises(ArchiveError, match=FENCE):
         await site.archiver.undemote("admin")
-    del sites.place("a").objects[FENCE]
+    del sites.bucket_at("a").objects[FENCE]
     await site.archiver.undemote("admin")
     await site.add_safely(2)
 
 
 @pytest.mark.parametrize("force", [False, True])
 @on_sites
-async def test_a_takeover_into_a_used_place_does_not_stop_the_old_group(sites, force):
+async def test_a_takeover_into_a_used_url_does_not_stop_the_old_group(sites, force):
     old = await sites.begin()
     await old.add_safely(1)
     await (await sites.begin("b")).add_safely(1)
@@ -175,7 +175,7 @@ async def test_a_promotion_without_the_store_must_be_forced_and_says_so(sites):
     await (await sites.begin()).add_safely(1)
     new = await sites.standby("a", "b")
     await eventually(lambda: new.group.state)
-    sites.place("a").failure_rate = 1.0
+    sites.bucket_at("a").failure_rate = 1.0
     with pytest.raises(PromotionRefused, match="the request failed"):
         await new.promote()
     await new.promote(force=True)
@@ -186,7 +186,7 @@ async def test_a_promotion_without_the_store_must_be_forced_and_says_so(sites):
 @on_sites
 async def test_a_takeover_from_a_copy_of_the_bucket_must_be_forced(sites):
     await (await sites.begin()).add_safely(1)
-    sites.place("mirror").objects.update(sites.place("a").objects)
+    sites.bucket_at("mirror").objects.update(sites.bucket_at("a").objects)
     assert "is a copy of memory://a" in str(await refusal_of(await sites.restore("mirror", "b")))
 
 
@@ -195,12 +195,12 @@ async def test_a_copy_for_inspection_writes_nothing_and_has_nothing_safe(sites):
     old = await sites.begin()
     await old.add_safely(1)
     await old.stop()
-    before = dict(sites.place("a").objects)
+    before = dict(sites.bucket_at("a").objects)
     copy = await (await sites.restore("a", "")).online()
     copy.configure("b")
     await copy.add(2)
     await eventually(lambda: copy.archiver.problem)
-    assert (copy.group.safe_index, sites.place("a").objects, sites.place("b").objects) == (0, before, {})
+    assert (copy.group.safe_index, sites.bucket_at("a").objects, sites.bucket_at("b").objects) == (0, before, {})
 
 
 @on_sites
@@ -267,7 +267,7 @@ async def test_a_survivor_that_lacks_the_end_of_the_archive_is_refused_unless_fo
     await site.members[1].until_safe(site.members[1].applied_index, 60)
     with pytest.raises(RecoveryRefused, match="which the log of this member lacks; restore"):
         await site.recover()
-    assert FENCE not in sites.place("a").objects
+    assert FENCE not in sites.bucket_at("a").objects
     await site.recover(force=True)
     await site.add_safely(4)
     assert (await site.total(), "lacks" in site.archive.forced) == (5, True)
@@ -288,18 +288,18 @@ async def test_a_recovery_that_was_forced_without_the_store_writes_its_fence_lat
     site = await sites.begin(size=3)
     await site.add_safely(1)
     await site.lose_majority()
-    sites.place("a").failure_rate = 1.0
+    sites.bucket_at("a").failure_rate = 1.0
     await site.recover(force=True)
-    sites.place("a").failure_rate = 0.0
+    sites.bucket_at("a").failure_rate = 0.0
     await site.add_safely(2)
     await eventually(lambda: site.members[1].state.archive.is_fenced)
 
 
-# --- another place ----------------------------------------------------------------------------------------------------
+# --- another URL ------------------------------------------------------------------------------------------------------
 
 
 @on_sites
-async def test_a_group_that_changes_its_place_leaves_a_fence_that_leads_to_it(sites):
+async def test_a_group_that_changes_its_url_leaves_a_fence_that_leads_to_it(sites):
     site = await sites.begin(size=3)
     await site.add_safely(1)
     site.configure("b", OTHER_KEY, only=2)
@@ -312,7 +312,7 @@ async def test_a_group_that_changes_its_place_leaves_a_fence_that_leads_to_it(si
 
 
 @on_sites
-async def test_a_group_does_not_return_to_a_place_that_it_has_left(sites):
+async def test_a_group_does_not_return_to_a_url_that_it_has_left(sites):
     site = await sites.begin()
     await site.add_safely(1)
     site.configure("b")
@@ -324,20 +324,20 @@ async def test_a_group_does_not_return_to_a_place_that_it_has_left(sites):
 
 
 @on_sites
-async def test_a_group_can_change_its_place_and_key_before_it_has_opened_its_branch(sites):
+async def test_a_group_can_change_its_url_and_key_before_it_has_opened_its_branch(sites):
     await (await sites.begin()).add_safely(1)
     site = await sites.restore("a", "b")
     site.configure("c", OTHER_KEY)
     await (await site.online()).add_safely(2)
     assert site.archive.position.url == "memory://c"
-    assert b"memory://c" in sites.place("b").objects["fences/000002"]
+    assert b"memory://c" in sites.bucket_at("b").objects["fences/000002"]
 
 
 @on_sites
-async def test_a_place_that_is_gone_must_be_abandoned(sites):
+async def test_a_url_that_is_gone_must_be_abandoned(sites):
     site = await sites.begin()
     await site.add_safely(1)
-    sites.place("a").failure_rate = 1.0
+    sites.bucket_at("a").failure_rate = 1.0
     site.configure("b")
     with pytest.raises(TimeoutError):
         await site.add_safely(2, timeout=5)
@@ -347,7 +347,7 @@ async def test_a_place_that_is_gone_must_be_abandoned(sites):
 
 
 @on_sites
-async def test_a_group_does_not_write_with_another_key_or_at_the_place_of_another_group(sites):
+async def test_a_group_does_not_write_with_another_key_or_at_the_url_of_another_group(sites):
     site = await sites.begin()
     await site.add_safely(1)
     stranger = await sites.begin()

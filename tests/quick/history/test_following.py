@@ -344,7 +344,7 @@ async def test_it_follows_a_group_through_the_archives_of_its_predecessors(
     first = await alone(tmp_path, stack, bucket=store, accounts=True)
     await first.fund("first")
     await first.archived(await first.trade(1))
-    await first.trade(*range(2, 25))  # the log no longer begins with its first entry, so the new place needs a snapshot
+    await first.trade(*range(2, 25))  # the log no longer begins with its first entry, so the new URL needs a snapshot
     await administration.snapshot(first.groups["a"])
     await first.move(store.at("memory://moved"))
     async with first.following(database):

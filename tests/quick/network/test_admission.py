@@ -2,7 +2,7 @@
 
 import itertools
 
-from raftgroup.network.admission import Claim, NameConflict, NameOwnership, Place, own_dial_wins, why_refused
+from raftgroup.network.admission import Claim, Location, NameConflict, NameOwnership, own_dial_wins, why_refused
 from raftgroup.network.messages import Reason
 from support.groups.virtual_runtime import VirtualRuntime
 
@@ -62,5 +62,5 @@ def test_too_many_conflicts_displace_the_one_reported_least_recently(monkeypatch
     monkeypatch.setattr("raftgroup.network.admission._MAX_CONFLICTS", 2)
     names = NameOwnership(VirtualRuntime(), 1.0, lambda why: None, lambda: None)
     for name in ("a", "b", "a", "c"):
-        names.report(NameConflict(name, Place("first:1", ""), Place("second:1", "")))
+        names.report(NameConflict(name, Location("first:1", ""), Location("second:1", "")))
     assert [conflict.name for conflict in names.conflicts()] == ["a", "c"]

@@ -14,7 +14,7 @@ from cryptography import x509
 
 from raftgroup.network import http_server, messages
 from raftgroup.network.addresses import KnownAddresses, Source
-from raftgroup.network.admission import NameConflict, NameOwnership, Place
+from raftgroup.network.admission import Location, NameConflict, NameOwnership
 from raftgroup.network.certificates import new_authority
 from raftgroup.network.connection import Connection, Connector, DialFailed
 from raftgroup.network.listener import Listener
@@ -275,7 +275,7 @@ def test_a_certificate_begins_five_minutes_early_and_has_a_name_of_up_to_64_char
 def test_the_64_newest_conflicts_are_reported_for_a_minute():
     clock = VirtualRuntime()
     names = NameOwnership(clock, 1.0, Mock(), Mock())
-    conflicts = tuple(NameConflict(f"{number:02}", Place("a:1", ""), Place("b:1", "")) for number in range(65))
+    conflicts = tuple(NameConflict(f"{number:02}", Location("a:1", ""), Location("b:1", "")) for number in range(65))
     for conflict in conflicts:
         names.report(conflict)
     assert [names.conflicts() for clock.now in (60, 60.1)] == [conflicts[1:], ()]

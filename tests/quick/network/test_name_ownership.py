@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from raftgroup.network.admission import NameConflict, NameOwnership, Place
+from raftgroup.network.admission import Location, NameConflict, NameOwnership
 from raftgroup.network.link import Link
 from raftgroup.network.messages import ControlKind, MalformedMessage, Opening, Reason, pack_control
 from raftgroup.network.peers import Peers
@@ -128,7 +128,7 @@ def test_only_another_process_with_the_key_is_reported_as_a_conflict(peers, proc
 
 def test_a_conflict_is_logged_when_it_changes_and_listed_for_a_minute(runtime, peers, caplog):
     for address in ("x:2", "x:2", "x:3"):
-        peers.names.report(NameConflict("b", Place("x:1", ""), Place(address, "")))
+        peers.names.report(NameConflict("b", Location("x:1", ""), Location(address, "")))
     assert [record.fields["refused"] for record in caplog.records] == ["x:2", "x:3"]
     assert [len(peers.names.conflicts()) for runtime.now in (60, 60.1)] == [1, 0]
 

@@ -210,7 +210,7 @@ def test_the_key_of_the_archive_is_created_once_and_shown_before_the_group_start
 
 
 def test_the_status_has_the_key_of_the_place_even_if_the_secret_has_another_one():
-    observed = reported(archiving(problem={"reason": "wrong_key", "message": "a new key needs a new place"}))
+    observed = reported(archiving(problem={"reason": "wrong_key", "message": "a new key needs a new URL"}))
     assert reported(no_leader(observed)).resource.status.archive_public_key == "cd" * 32
     assert conditions(observed)["Degraded"] == "True ArchiveMisconfigured"
 

@@ -68,14 +68,14 @@ class Site:
         setup = GroupSetup(runtime, *parts, options, STORE, self._sites.failures.append, source=source)
         self.members.append(await GroupMember.open(setup))
 
-    def configure(self, place: str, key: Ed25519PrivateKey = KEY, only: int | None = None, **options: Any) -> None:
+    def configure(self, host: str, key: Ed25519PrivateKey = KEY, only: int | None = None, **options: Any) -> None:
         """Give all members, or the one with the number ``only``, another archiver."""
         for number, member in enumerate(self.members):
             if only in (None, number):
                 for old in self.archivers[number : number + 1]:
                     old.close()
                 settings = ArchiveOptions(interval=1.0)._replace(**options)
-                self.archivers[number : number + 1] = [Archiver(member, self._sites.place(place), key, settings)]
+                self.archivers[number : number + 1] = [Archiver(member, self._sites.bucket_at(host), key, settings)]
 
     @property
     def group(self) -> GroupMember:
@@ -155,17 +155,17 @@ class Sites:
         self.runtime = SimulatedRuntime(Scheduler(), "all", Random(0), self.failures.append, self.failures.append)
         self._store = FaultyBucket()
 
-    def place(self, name: str) -> FaultyBucket:
+    def bucket_at(self, name: str) -> FaultyBucket:
         return self._store.at(f"memory://{name}")
 
-    def objects(self, place: str, kind: str) -> list[str]:
-        return sorted(name for name in self.place(place).objects if f"/{kind}" in name)
+    def objects(self, host: str, kind: str) -> list[str]:
+        return sorted(name for name in self.bucket_at(host).objects if f"/{kind}" in name)
 
-    async def begin(self, place: str = "a", size: int = 1, key: Ed25519PrivateKey = KEY) -> Site:
+    async def begin(self, host: str = "a", size: int = 1, key: Ed25519PrivateKey = KEY) -> Site:
         site = Site(self, size)
         for _ in range(size):
             await site.open(None)
-        site.configure(place, key)
+        site.configure(host, key)
         return await site.online()
 
     async def standby(self, old: str, new: str, size: int = 1) -> Site:
@@ -174,10 +174,10 @@ class Sites:
     async def restore(
         self, old: str, new: str, size: int = 1, target: Target | None = END, key: Any = KEY, **options: Any
     ) -> Site:
-        """Start nodes that read the place ``old``. Without ``new``, they make a copy."""
-        site, destination = Site(self, size), Destination(self.place(new), public_key_of(key)) if new else None
+        """Start nodes that read the archive ``old``. Without ``new``, they make a copy."""
+        site, destination = Site(self, size), Destination(self.bucket_at(new), public_key_of(key)) if new else None
         for _ in range(size):
-            archive = Archive(self.place(old), [public_key_of(KEY)])
+            archive = Archive(self.bucket_at(old), [public_key_of(KEY)])
             site.sources.append(ArchiveSource(self.runtime, archive, Ledger(1), Start(destination, target, **options)))
             await site.open(site.sources[-1])
         if new:

@@ -73,11 +73,11 @@ class Venue(Members):
         self.history = HistoryClient(self.api)
 
     async def move(self, bucket: FaultyBucket) -> None:
-        """Continue the archive at another place, with another key."""
+        """Continue the archive at another URL, with another key."""
         group, self.key = self.groups["a"], Ed25519PrivateKey.generate()
         self.archiver.close()
         self.archiver = Archiver(group, bucket, self.key, self.archiver.options)
-        await until(lambda: group.state.archive.position.url == bucket.url, "the new place")
+        await until(lambda: group.state.archive.position.url == bucket.url, "the new URL")
 
     async def restored(self, bucket: FaultyBucket, target: Target = END) -> Venue:
         """Return a group that has taken over from the archive of this one, and writes to ``bucket``."""

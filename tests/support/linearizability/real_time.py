@@ -24,12 +24,12 @@ def contradiction(operations: Iterable[Timed]) -> str | None:
     timed = list(operations)
     ended = sorted((each.returned, each.index, each.name) for each in timed)
     began = sorted((each.invoked, each.index if each.is_read else each.index - 1, each.name) for each in timed)
-    newest, what, place = 0, "", 0
+    newest, what, position = 0, "", 0
     for invoked, index, name in began:
-        while place < len(ended) and ended[place][0] < invoked:
-            if ended[place][1] > newest:
-                _, newest, what = ended[place]
-            place += 1
+        while position < len(ended) and ended[position][0] < invoked:
+            if ended[position][1] > newest:
+                _, newest, what = ended[position]
+            position += 1
         if index < newest:
             return f"{name} began after {what} had ended, and came before it"
     return None

@@ -252,9 +252,9 @@ class Cluster:
             self.look(node)
 
     def propose(self, node: int, *payloads: bytes) -> tuple[int, int]:
-        place = self[node].propose(payloads)
+        position = self[node].propose(payloads)
         self.look(node)
-        return place
+        return position
 
     def read(self, node: int, context: int) -> None:
         self.peers[node].reads[context] = self.invariants.last_applied

@@ -53,7 +53,7 @@ def lose_an_acknowledged_command(history: History) -> History:
 def run_a_command_twice(history: History) -> History:
     """Append a copy of a command's events after the last entry."""
     twice = _middle(history, "accepted").events
-    again = [{**event, "sequence": [history.index + 1, place]} for place, event in enumerate(twice)]
+    again = [{**event, "sequence": [history.index + 1, position]} for position, event in enumerate(twice)]
     longer = _consumed(history, lambda events: [*(e for e in events if e["sequence"][0] <= history.index), *again])
     consumed = tuple(one._replace(end=(history.index + 2, 0)) for one in longer.consumed)
     return longer._replace(index=history.index + 1, consumed=consumed)
@@ -65,16 +65,17 @@ def mark_an_executed_write_unavailable(history: History) -> History:
 
 def lose_an_event(history: History) -> History:
     """Remove one event of a multi-event entry from one consumer."""
-    return _consumed_by_one(history, lambda events, place: [*events[:place], *events[place + 1 :]])
+    return _consumed_by_one(history, lambda events, position: [*events[:position], *events[position + 1 :]])
 
 
 def repeat_an_event(history: History) -> History:
-    return _consumed_by_one(history, lambda events, place: [*events[: place + 1], *events[place:]])
+    return _consumed_by_one(history, lambda events, position: [*events[: position + 1], *events[position:]])
 
 
 def swap_two_events(history: History) -> History:
     return _consumed_by_one(
-        history, lambda events, place: [*events[:place], events[place + 1], events[place], *events[place + 2 :]]
+        history,
+        lambda events, position: [*events[:position], events[position + 1], events[position], *events[position + 2 :]],
     )
 
 
@@ -130,10 +131,10 @@ def _consumed_by_one(history: History, change: Callable[[list[Document], int], l
     """Apply ``change`` to the events of the first consumer, at the position of two events of the same entry."""
     first, *others = history.consumed
     events = list(first.events)
-    place = next(
-        place
-        for place, (one, other) in enumerate(pairwise(events))
-        if place > len(events) // 2 and one["sequence"][0] == other["sequence"][0]
+    position = next(
+        position
+        for position, (one, other) in enumerate(pairwise(events))
+        if position > len(events) // 2 and one["sequence"][0] == other["sequence"][0]
     )
-    changed = first._replace(events=tuple(change(events, place)))
+    changed = first._replace(events=tuple(change(events, position)))
     return history._replace(consumed=(changed, *others))

@@ -21,19 +21,19 @@ LOG, SNAPSHOT = "log", "snapshot"
 
 def flip_a_bit(disk: FaultyDisk, directory: str, what: str, random: Random) -> str | None:
     """Flip a bit and describe its position. Return None if the disk has no such file."""
-    places = _places_in_log(disk, directory) if what == LOG else _places_in_snapshots(disk, directory)
-    places = [place for place in places if place[1]]
-    if not places:
+    positions = _positions_in_log(disk, directory) if what == LOG else _positions_in_snapshots(disk, directory)
+    positions = [position for position in positions if position[1]]
+    if not positions:
         return None
-    path, size = random.choice(places)
+    path, size = random.choice(positions)
     offset, mask = random.randrange(size), 1 << random.randrange(8)
     disk.flip(path, offset, mask)
     return f"{path}, offset {offset}, mask {mask}"
 
 
-def _places_in_log(disk: FaultyDisk, directory: str) -> list[tuple[str, int]]:
+def _positions_in_log(disk: FaultyDisk, directory: str) -> list[tuple[str, int]]:
     """Return the path of each segment, and the length of its prefix that may be damaged."""
-    places: list[tuple[str, int]] = []
+    positions: list[tuple[str, int]] = []
     for name in disk.list_directory(directory):
         sequence = segment_sequence(name)
         if sequence is None:
@@ -42,14 +42,14 @@ def _places_in_log(disk: FaultyDisk, directory: str) -> list[tuple[str, int]]:
         data = disk.contents(path)
         used = len(data.rstrip(b"\0"))
         if used:
-            places.append((path, used))
-    if places:
-        path, _ = places[-1]
+            positions.append((path, used))
+    if positions:
+        path, _ = positions[-1]
         data = disk.contents(path)
-        places[-1] = (path, last_mark(data, segment_sequence(path.rpartition("/")[2]) or 0, 0) or 0)
-    return places
+        positions[-1] = (path, last_mark(data, segment_sequence(path.rpartition("/")[2]) or 0, 0) or 0)
+    return positions
 
 
-def _places_in_snapshots(disk: FaultyDisk, directory: str) -> list[tuple[str, int]]:
+def _positions_in_snapshots(disk: FaultyDisk, directory: str) -> list[tuple[str, int]]:
     names = [name for name in disk.list_directory(directory) if name.endswith((".snapshot", ".receiving"))]
     return [(f"{directory}/{name}", len(disk.contents(f"{directory}/{name}"))) for name in names]

@@ -38,7 +38,7 @@ def read_steps(step: Step, parameters: Parameters, name: str, filter: str, least
     raise filter_failure(filter, f"{name} must be {allowed}")
 
 
-def _places(step: Step) -> int:
+def _decimals(step: Step) -> int:
     return len(step.text(1).partition(".")[2])
 
 
@@ -61,7 +61,7 @@ class Symbol:
         self.self_trade_modes = [mode for mode in SELF_TRADE_MODES if mode != "NONE" or not settings.prevent_self_trade]
         self.quote_units = settings.quote_units  # in a tick times a lot
         self.status = "BREAK" if pair.delisted else "HALT" if pair.halted else "TRADING"
-        self._average_step = Step(Decimal(f"1E-{max(_places(self.tick), 8)}"), "the step of an average price")
+        self._average_step = Step(Decimal(f"1E-{max(_decimals(self.tick), 8)}"), "the step of an average price")
         self._average_steps = Fraction(self.tick.size) / Fraction(self._average_step.size)  # in a tick
 
     def stream(self, kind: str) -> str:
@@ -92,12 +92,12 @@ class Symbol:
             "symbol": self.name,
             "status": self.status,
             "baseAsset": self.base,
-            "baseAssetPrecision": _places(self.base_unit),
-            "baseCommissionPrecision": _places(self.base_unit),
+            "baseAssetPrecision": _decimals(self.base_unit),
+            "baseCommissionPrecision": _decimals(self.base_unit),
             "quoteAsset": self.quote,
-            "quotePrecision": _places(self.quote_unit),
-            "quoteAssetPrecision": _places(self.quote_unit),
-            "quoteCommissionPrecision": _places(self.quote_unit),
+            "quotePrecision": _decimals(self.quote_unit),
+            "quoteAssetPrecision": _decimals(self.quote_unit),
+            "quoteCommissionPrecision": _decimals(self.quote_unit),
             "orderTypes": ORDER_TYPES,
             "icebergAllowed": True,
             "ocoAllowed": True,

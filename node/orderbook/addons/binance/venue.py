@@ -52,7 +52,7 @@ class Venue(Access):
         self._loading = asyncio.Lock()
         self.busy_traders = BusyTraders(self.new_client)
         self.recent_orders = RecentOrders()
-        self._places: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()  # by reader
+        self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()  # by reader
 
     async def execute(self, trader: str, command: Command) -> CommandResult[int]:
         """Execute a trader's command once, even if nodes fail. Raises GroupError."""
@@ -70,15 +70,15 @@ class Venue(Access):
         """Return the answer for a reader or a principal. The client's methods for the history can't select by id."""
         if isinstance(reader, str):
             return await self.client(reader).request("GET", f"/v1/history/{table}", parameters)
-        places = self._places.setdefault(reader.name, asyncio.Semaphore(READER_QUERIES))
+        slots = self._slots.setdefault(reader.name, asyncio.Semaphore(READER_QUERIES))
         try:
-            await asyncio.wait_for(places.acquire(), ATTEMPT_SECONDS)
+            await asyncio.wait_for(slots.acquire(), ATTEMPT_SECONDS)
         except TimeoutError as error:
             raise Unavailable("overloaded") from error
         try:
             answer = await self.client(reader.trader).request("GET", f"/v1/history/{table}", parameters)
         finally:
-            places.release()
+            slots.release()
         await self.strangers.turn(OBSERVER)  # for the time that the caller needs to format it
         return answer
 

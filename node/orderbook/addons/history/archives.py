@@ -1,6 +1,6 @@
-"""Finds the archived entries of a group, also those at the places of its predecessors.
+"""Finds the archived entries of a group, also those at the URLs of its predecessors.
 
-The status of the group names its present place and the public key of it. The oldest branch at a place names the place
+The status of the group names its present URL and the public key of it. The oldest branch at a URL names the URL
 before it, and its key. So every object that is read is authenticated, starting from the group.
 """
 
@@ -20,7 +20,7 @@ from raftgroup.groups.state.archive_state import Branch
 NO_END = 1 << 63
 
 
-class _Place(NamedTuple):
+class _OpenedArchive(NamedTuple):
     """``shares`` has the last index that each incarnation here contributes. ``root`` is their oldest branch."""
 
     archive: Archive
@@ -33,7 +33,7 @@ class Stretch(NamedTuple):
     """The objects between two restores or promotions, each with the archive that has it.
 
     The next restore started from the state at ``end``; an object can reach beyond it. ``is_cut`` is true if the
-    wanted entries need a place that is skipped.
+    wanted entries need an archive that is skipped.
     """
 
     homes: dict[object, Archive]
@@ -49,7 +49,7 @@ class Stretch(NamedTuple):
 class Archives:
     """Reads archives, and never writes them. Its methods raise ArchiveError.
 
-    Each of ``stores`` opens a URL with one set of credentials; they are tried in order. The places ``skipped``, and
+    Each of ``stores`` opens a URL with one set of credentials; they are tried in order. The URLs ``skipped``, and
     all before them, are not read.
     """
 
@@ -60,8 +60,8 @@ class Archives:
     async def shared_index(self, status: GroupResponse, incarnation: str) -> int:
         """Return an index up to which the group has the entries of an earlier incarnation, or 0 if none is known."""
         limit = NO_END
-        async with aclosing(self._places(status)) as places:
-            async for _, _, shares, root in places:
+        async with aclosing(self._archives_of(status)) as archives:
+            async for _, _, shares, root in archives:
                 shares = {root.parent: min(root.shared, shares[root.incarnation]), **shares}
                 if incarnation in shares:
                     return min(limit, shares[incarnation])
@@ -71,11 +71,11 @@ class Archives:
     async def stretch_after(self, status: GroupResponse, index: int, damaged: Collection[object]) -> Stretch:
         """Return the stretch for the entries after an index, without the ``damaged`` objects.
 
-        It opens an older place only if the newer ones have no state at or before this index.
+        It opens an older archive only if the newer ones have no state at or before this index.
         """
         stretch = Stretch({})
-        async with aclosing(self._places(status)) as places:
-            async for archive, incarnation, _, root in places:
+        async with aclosing(self._archives_of(status)) as archives:
+            async for archive, incarnation, _, root in archives:
                 catalog = await archive.catalog(incarnation)
                 names = (*catalog.snapshots, *catalog.logs)
                 stretch.homes.update({name: archive for name in names if name not in damaged})
@@ -89,25 +89,25 @@ class Archives:
                     return stretch._replace(is_cut=True)
         return stretch
 
-    async def _places(self, status: GroupResponse) -> AsyncGenerator[_Place, None]:
-        """Yield the places of the group's history, newest first."""
+    async def _archives_of(self, status: GroupResponse) -> AsyncGenerator[_OpenedArchive, None]:
+        """Yield the archives of the group's history, newest first."""
         if status.archive is None:
             return
         url, key, incarnation = status.archive.url, status.archive.public_key or "", status.incarnation
         left_out = {"", *self.skipped}
         while url not in left_out:
-            place = await self._open(url, key, incarnation)
-            yield place
-            left_out.add(url)  # a place can be used again after its objects were deleted
-            url, key, incarnation = place.root.parent_url, place.root.parent_key, place.root.parent
+            opened = await self._open(url, key, incarnation)
+            yield opened
+            left_out.add(url)  # a URL can be used again after its objects were deleted
+            url, key, incarnation = opened.root.parent_url, opened.root.parent_key, opened.root.parent
 
-    async def _open(self, url: str, key: str, incarnation: str) -> _Place:
+    async def _open(self, url: str, key: str, incarnation: str) -> _OpenedArchive:
         problems = []
         for store in self._stores:
             archive = Archive(store(url), [key] if key else [])
             try:
                 if shares := lineage(await archive.branches(), incarnation):
-                    return _Place(archive, incarnation, shares, archive.known[[*shares][-1]])
+                    return _OpenedArchive(archive, incarnation, shares, archive.known[[*shares][-1]])
                 problems.append(f"it has no signed branch of the incarnation {incarnation}")
             except ArchiveError as error:
                 problems.append(str(error))

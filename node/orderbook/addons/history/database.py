@@ -108,10 +108,10 @@ _FROM_CLIENTS = ("trader", "bid_trader", "ask_trader", "author", "reason", "prin
 def _table(name: str, fields: dict[str, Any], key: int, sums: Sequence[str] = ()) -> Table:
     """Define a table with a column for each field. The first ``key`` ones are its primary key."""
     columns: list[Column[Any]] = []
-    for place, (field, hint) in enumerate(fields.items()):
+    for index, (field, hint) in enumerate(fields.items()):
         kind, *optional = get_args(hint) or (hint,)
         stored = _Sum if field in sums else _AnyText if field in _FROM_CLIENTS else _TYPES[kind]
-        columns.append(Column(field, stored, primary_key=place < key, nullable=bool(optional), autoincrement=False))
+        columns.append(Column(field, stored, primary_key=index < key, nullable=bool(optional), autoincrement=False))
     return Table(name, TABLES, *columns)
 
 

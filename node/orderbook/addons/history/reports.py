@@ -196,8 +196,8 @@ def _takeover_notes(connection: Connection, period: Period, trader: str) -> Iter
 def _lines(query: queries.Statement, row: Trade | Transfer) -> Iterator[Line]:
     def line(asset: str, units: dict[str, int], **texts: Any) -> Line:
         amounts = {name: _amount(each, query.decimals[asset]) for name, each in units.items()}
-        place = {"time": _time(row.time_ms, query.period, "milliseconds"), "sequence": [row.log_index, row.ordinal]}
-        return Line.model_validate({"asset": asset, **place, **amounts, **texts})
+        position = {"time": _time(row.time_ms, query.period, "milliseconds"), "sequence": [row.log_index, row.ordinal]}
+        return Line.model_validate({"asset": asset, **position, **amounts, **texts})
 
     if isinstance(row, Transfer):
         type = row.type if row.status == "settled" else f"withdrawal_{row.status}"

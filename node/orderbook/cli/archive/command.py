@@ -321,7 +321,7 @@ async def _replay_to(replay: Replay, catalog: Catalog, target: Target) -> Replic
 
 
 def _ignored(incarnations: list[str]) -> Iterator[str]:
-    return (f"the branch {each} is ignored: it is not signed for this place with a given key" for each in incarnations)
+    return (f"the branch {each} is ignored: it is not signed for this URL with a given key" for each in incarnations)
 
 
 async def _contents(archive: Archive, catalog: Catalog) -> Document:
@@ -364,8 +364,8 @@ def _print_contents(contents: Document, as_json: bool) -> None:
 def _branch_text(branch: Document) -> str:
     text, fence = f"branch {branch['number']}: {branch['incarnation']}", branch["fence"]
     if branch["parent"]:
-        place = f" at {branch['parent_url']}" if branch["parent_url"] else ""
-        text += f", continues {branch['parent']}{place} after index {branch['shared']}"
+        where = f" at {branch['parent_url']}" if branch["parent_url"] else ""
+        text += f", continues {branch['parent']}{where} after index {branch['shared']}"
     if fence is not None:
         text += f", fenced by {fence['successor']} at {fence['url']}" if fence["url"] else ", has an unreadable fence"
     return text

@@ -100,14 +100,14 @@ def check(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as_json: AsJso
 
 
 def abandon(
-    url: Annotated[str, typer.Argument(help="Present place of the archive.")],
+    url: Annotated[str, typer.Argument(help="Present URL of the archive.")],
     node: Nodes = DEFAULT_NODES,
     patience: Patience = 15.0,
     as_json: AsJson = False,
 ) -> None:
-    """Give up a place that the group can't reach, or continue without an archive.
+    """Give up a URL that the group can't reach, or continue without an archive.
 
-    First change or remove archive.url on all members. No fence is left at the place, so stop its standbys, and never
+    First change or remove archive.url on all members. No fence is left at the URL, so stop its standbys, and never
     restore from it: the result would lack later payouts, and would not stop this group.
 
     Example: orderbook archive abandon s3://backups/exchange --node https://exchange:8443

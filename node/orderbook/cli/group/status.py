@@ -15,7 +15,7 @@ from orderbook.cli.framework.tables import PlainTable, print_json, printable, sh
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import GroupError
 from orderbook.installation import INTERPRETED
-from raftgroup.network.admission import Place
+from raftgroup.network.admission import Location
 
 NORMAL_DRIFT_MS = 1_000  # between the times of two leaders: each is within 500 ms of the median of the clocks
 FILLING = 0.6  # the threshold of the alert OrderBookFilling
@@ -84,8 +84,8 @@ def _laws_text(laws: dict[str, Any]) -> str:
 
 def _name_conflicts(one: dict[str, Any]) -> list[str]:
     return [
-        f"two processes use the name {conflict['name']}: the one at {_place(conflict['kept'])} keeps it, the one at "
-        f"{_place(conflict['refused'])} is rejected; stop one of them"
+        f"two processes use the name {conflict['name']}: the one at {_location(conflict['kept'])} keeps it, the one at "
+        f"{_location(conflict['refused'])} is rejected; stop one of them"
         for conflict in one.get("name_conflicts", ())
     ]
 
@@ -106,8 +106,8 @@ def _archive_problems(one: dict[str, Any]) -> Iterator[str]:
         yield f"archive: skipped: {skipped}"
 
 
-def _place(place: dict[str, str]) -> str:
-    return str(Place(**place))
+def _location(location: dict[str, str]) -> str:
+    return str(Location(**location))
 
 
 def _different_groups(found: list[dict[str, Any]]) -> str:

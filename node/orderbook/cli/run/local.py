@@ -158,7 +158,7 @@ def _bootstrap(archive: str | None, standby: str | None, restore: str | None, ke
             raise typer.BadParameter("--public-key requires --standby or --restore")
         return {}
     if archive is None or archive.rstrip("/") == source.rstrip("/"):
-        raise typer.BadParameter(f"--{mode} requires --archive with another, empty place for the new group's archive")
+        raise typer.BadParameter(f"--{mode} requires --archive with another, unused URL for the new group's archive")
     if not keys:
         raise typer.BadParameter(f"--{mode} requires --public-key, which is {KEY_SOURCES}")
     values = {"MODE": mode, "URL": source, "PUBLIC_KEYS": ",".join(keys)}

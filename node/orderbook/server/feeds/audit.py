@@ -67,8 +67,8 @@ def audited(
     for ordinal, event in enumerate(events):
         if event[0] not in _KINDS:
             continue
-        place = bisect_right(senders, ordinal, key=itemgetter(0)) if event[1] >= 0 else 0
-        _, principal, role = senders[place - 1] if place else (0, "", None)
+        count = bisect_right(senders, ordinal, key=itemgetter(0)) if event[1] >= 0 else 0
+        _, principal, role = senders[count - 1] if count else (0, "", None)
         if event[0] not in _AUDITED_IF_BY_ADMIN or role == Role.ADMIN:
             detail = to_json(event)
             if event[0] not in _AUDITED_IF_NEW or detail["is_new"]:
@@ -145,7 +145,7 @@ class GroupChanges:
 
 
 def _archive_changes(applied: Applied, before: ArchiveState, after: ArchiveState) -> Iterator[Change]:
-    """Yield demotions and changes of the place of the archive. Repeated requests change nothing."""
+    """Yield demotions and changes of the URL of the archive. Repeated requests change nothing."""
     principal, body = applied.proposals[0].principal, applied.proposals[0].requests[0].body
     if after.demotion is not None and after.demotion != before.demotion:
         yield principal, "demoted", {"token": after.demotion.token, "fence": after.demotion.fence or None}

@@ -1,4 +1,4 @@
-"""What a group replicates about archives: the place and progress of its own one, its demotion, and its origin.
+"""What a group replicates about archives: the URL and progress of its own one, its demotion, and its origin.
 
 The package ``archive`` proposes these records and acts on them. In a group that never used an archive, they are part of
 neither the state hash nor the snapshots.
@@ -35,14 +35,14 @@ class Gap(Struct, frozen=True, array_like=True):
 
 
 class Branch(Struct, frozen=True):
-    """The part of a history that one incarnation writes at one place. ``public_key`` verifies its objects.
+    """The part of a history that one incarnation writes at one URL. ``public_key`` verifies its objects.
 
-    ``number`` is that of the fence that ends the branch. While it is 0, the branch is not open: the place is only
+    ``number`` is that of the fence that ends the branch. While it is 0, the branch is not open: the URL is only
     claimed, and ``incarnation`` is the name in the claim.
 
     The entries up to the index ``shared`` are those of the incarnation ``parent``. After a recovery, they are at the
-    same place. After a restore, a promotion or a change of the place, they are at ``parent_url``, signed with
-    ``parent_key``. Only after a change of the place (``has_moved``) does the log continue without an unused index.
+    same URL. After a restore, a promotion or a change of the URL, they are at ``parent_url``, signed with
+    ``parent_key``. Only after a change of the URL (``has_moved``) does the log continue without an unused index.
     """
 
     incarnation: str
@@ -68,7 +68,7 @@ class Position(Struct, frozen=True, array_like=True):
     log_bytes: int = 0  # archived since then
     gaps: int = 0
     last_gap: Gap | None = None
-    url: str = ""  # of the place that has the object
+    url: str = ""  # of the URL that has the object
     holes: int = 0  # that had been reported when the newest chain began
 
 
@@ -106,7 +106,7 @@ class Promotion(Struct, frozen=True, array_like=True):
 class Takeover(Struct, frozen=True, array_like=True):
     """How a restored or promoted group has replaced the earlier ones."""
 
-    branch: Branch  # the claimed place of its own archive
+    branch: Branch  # the claimed URL of its own archive
     predecessors: int  # fences after the newest archived entry, including its own
     end_index: int  # of the newest archive; above the index of the origin if entries were undone or unreadable
     forced: str = ""  # what it could not do
@@ -131,7 +131,7 @@ class Origin(Struct, frozen=True, array_like=True):
 
 
 class Claimed(Struct, frozen=True, array_like=True, tag=True):
-    """The group has claimed a place. If it has an archive at ``branch.parent_url``, it must first leave that one."""
+    """The group has claimed a URL. If it has an archive at ``branch.parent_url``, it must first leave that one."""
 
     branch: Branch
 
@@ -163,7 +163,7 @@ class ArchiveState(Struct, frozen=True, array_like=True):
     cuts: tuple[Cut, ...] = ()  # the ends of the objects that follow ``position``
     origin: Origin | None = None
     branch: Branch | None = None
-    next_branch: Branch | None = None  # at a new place, until the present one is left
+    next_branch: Branch | None = None  # at a new URL, until the present one is left
     demotion: Demotion | None = None
     holes: int = 0
     last_hole: str = ""

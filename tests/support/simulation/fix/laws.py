@@ -92,19 +92,19 @@ class FixLaws:
         return self._missing_reports(client, [each.sequence for each in own if each.sequence[0] not in self._replaced])
 
     def _missing_reports(self, client: FixClient, sequences: list[tuple[int, int]]) -> str:
-        name, places = client.mailbox.name, {sequence: place for place, sequence in enumerate(sequences)}
+        name, positions = client.mailbox.name, {sequence: position for position, sequence in enumerate(sequences)}
         expected, is_excused, last = 0, False, Received(-1, 0, (0, 0))
         for each in client.stream:
             if each is EXCUSE:
                 is_excused = True
             elif each.recovery or not self._laws.recovered_at or each.sequence[0] <= self._laws.kept:
-                if each.sequence not in places:
+                if each.sequence not in positions:
                     raise LawBroken(f"{name} has the report {each}, which is not in the log")
                 if each.epoch == last.epoch and each.sequence <= last.sequence:
                     raise LawBroken(f"{name} has the report {each} after {last}")
-                if places[each.sequence] > expected and not is_excused:
+                if positions[each.sequence] > expected and not is_excused:
                     raise LawBroken(f"{name} has missed the report {sequences[expected]}")
-                if places[each.sequence] >= expected:
-                    expected, is_excused = places[each.sequence] + 1, False
+                if positions[each.sequence] >= expected:
+                    expected, is_excused = positions[each.sequence] + 1, False
                 last = each
         return "" if is_excused or expected == len(sequences) else f"{name} lacks the report {sequences[expected]}"

@@ -135,7 +135,7 @@ def _count_voters(node: Machine) -> int:
 
 
 async def change_the_place(world: MoneyWorld, random: Random, site: Site) -> None:
-    """Give the machines a new place and key in a rolling update."""
+    """Give the machines a new URL and key in a rolling update."""
     storage = world.new_storage()
     for node in list(site.nodes.values()):
         node.storage = storage

@@ -33,7 +33,7 @@ USUAL_DELAY = 0.03  # seconds to the store, and back
 
 
 class Storage(NamedTuple):
-    """The place of an archive, and its key."""
+    """The URL of an archive, and its key."""
 
     url: str
     key: Ed25519PrivateKey
@@ -47,7 +47,7 @@ class Source(NamedTuple):
 
 
 class StoreAccess(FaultyBucket):
-    """The objects of one place, with the faults of one machine."""
+    """The objects of one URL, with the faults of one machine."""
 
     def __init__(self, machine: Machine, url: str) -> None:
         super().__init__(machine.site.random, url)

@@ -70,7 +70,7 @@ class MoneyWorld:
         self.happened: Counter[str] = Counter()
         self.scheduler = Scheduler()
         self.scheduler.after_event = self._after_event
-        self._places: list[str] = []
+        self._urls: list[str] = []
         self._machines: dict[str, Machine] = {}
         self._incarnations: set[str] = set()
         self._processes: list[SimulatedRuntime] = []
@@ -112,13 +112,13 @@ class MoneyWorld:
         url = f"memory://{len(self.store.places)}"
         storage = Storage(self.store.at(url).url, Ed25519PrivateKey.from_private_bytes(self.random.randbytes(32)))
         if is_trusted:
-            self._places.append(url)
+            self._urls.append(url)
             self.public_keys.append(public_key_of(storage.key))
         return storage
 
     def archives(self) -> list[str]:
-        """Return the places that have entries, in the order in which they were configured."""
-        return [url for url in self._places if any(map(LogName.parse, self.store.at(url).objects))]
+        """Return the URLs that have entries, in the order in which they were configured."""
+        return [url for url in self._urls if any(map(LogName.parse, self.store.at(url).objects))]
 
     def add_site(self, source: Source | None) -> Site:
         site = Site(self, ascii_lowercase[len(self.sites)], self.random.choice((1, 3) if source else (3,)), source)
