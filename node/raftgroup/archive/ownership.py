@@ -5,7 +5,7 @@ The URL is replicated state, so all members write at the same one, whatever thei
 =====================================  ==============================================================================
 state                                  what a member does
 =====================================  ==============================================================================
-no URL, or not the configured one      claims the configured URL, which must be empty (``Claimed``)
+no URL, or not the configured one      claims the configured URL, which must be unused (``Claimed``)
 a second URL is claimed                fences the present branch with the name of the new URL (``Left``)
 the branch is not of its incarnation   fences that branch, unless a recovery has done so, and opens one (``Opened``)
 its branch has a fence                 demotes the group
