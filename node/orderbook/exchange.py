@@ -188,6 +188,9 @@ class _Engine:
     def principal(self) -> str:
         return OPEN_PRINCIPAL
 
+    def version_note(self) -> str:
+        return ""
+
     def time_ms(self) -> int:
         return self.now_ms
 

@@ -127,12 +127,12 @@ class AsyncClient(AsyncTrading):
         query = _period(day, last_day, zone, consistency) | {"trader": trader or self._trader or None}
         query["limit"] = HISTORY_ROWS if lines else 0
         while True:
-            first = page = _read("Statement", await self.request("GET", "/v1/history/statement", query))
+            first = page = self._read("Statement", await self.request("GET", "/v1/history/statement", query))
             found = list(first.lines)
             while page.more and page.incarnation == first.incarnation:
                 later = query | page.next_page((first.closing_index + 1, 0))
                 later["min_index"] = first.index if consistency == "weak" else None
-                page = _read("Statement", await self.request("GET", "/v1/history/statement", later))
+                page = self._read("Statement", await self.request("GET", "/v1/history/statement", later))
                 found += page.lines
             if (page.incarnation, page.kept_from_ms) == (first.incarnation, first.kept_from_ms):  # else lines are gone
                 return first.model_copy(update={"lines": found, "more": False})  # type: ignore[no-any-return]
@@ -147,7 +147,7 @@ class AsyncClient(AsyncTrading):
     ) -> Report:
         """Return the volume, the fees and the supply of the venue, to an admin or an auditor. See ``statement``."""
         answer = await self.request("GET", "/v1/history/report", _period(day, last_day, zone, consistency))
-        return _read("Report", answer)  # type: ignore[no-any-return]
+        return self._read("Report", answer)  # type: ignore[no-any-return]
 
     # --- the group; results are the models of /openapi.json -----------------------------------------------------------
 
@@ -160,7 +160,7 @@ class AsyncClient(AsyncTrading):
         """Return the status of the group as one node sees it: the one with the URL ``node``, or any."""
         answer = await self.request("GET", "/v1/group", {"consistency": consistency}, node=node)
         self._remote.connection.learn_nodes(node or self._remote.connection.address, answer)
-        return _read("GroupResponse", answer)  # type: ignore[no-any-return]
+        return self._read("GroupResponse", answer)  # type: ignore[no-any-return]
 
     async def statuses(self) -> dict[str, GroupResponse | GroupError]:
         """Ask each node once, and return its status or the error by URL. This finds all nodes of a local group."""
@@ -170,7 +170,7 @@ class AsyncClient(AsyncTrading):
             try:
                 answer = await connection.call("GET", "/v1/group", address=node, patience=0)
                 connection.learn_nodes(node, answer)
-                found[node] = _read("GroupResponse", answer)
+                found[node] = self._read("GroupResponse", answer)
             except GroupError as error:
                 found[node] = error
 
@@ -183,7 +183,7 @@ class AsyncClient(AsyncTrading):
     async def configuration(self, trader: str | None = None) -> ConfigurationResponse:
         """Return the settings of the group, and the limits of a trader or the default ones."""
         answer = await self.request("GET", "/v1/configuration", {"trader": trader})
-        return _read("ConfigurationResponse", answer)  # type: ignore[no-any-return]
+        return self._read("ConfigurationResponse", answer)  # type: ignore[no-any-return]
 
     async def configure(
         self, *, settings: Mapping[str, int] | None = None, limits: Mapping[str, int | str] | None = None
@@ -194,7 +194,7 @@ class AsyncClient(AsyncTrading):
         """
         changes = {name: dict(values) for name, values in (("settings", settings), ("limits", limits)) if values}
         answer = await self.request("PUT", "/v1/configuration", body=changes)
-        return _read("ConfigurationResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
+        return self._read("ConfigurationResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
     async def revoke(self, name: str) -> int:
         """Revoke all tokens of a name that were issued until now, and end their streams.
@@ -267,7 +267,7 @@ class AsyncClient(AsyncTrading):
     async def set_log_time_back(self) -> LogTimeResponse:
         """Set log time to the voters' clocks, after they were ahead."""
         answer = await self.request("POST", "/v1/log_time")
-        return _read("LogTimeResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
+        return self._read("LogTimeResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
     async def recover(
         self, node: str, name: str, id: str, last_term: int, last_index: int, *, force: bool = False
@@ -281,7 +281,7 @@ class AsyncClient(AsyncTrading):
         settings = self._remote.settings
         seconds = max(settings.attempt_timeout, settings.patience)  # the one attempt gets all the time
         answer = await self.request("POST", "/v1/recovery", body=body, node=node, attempt_timeout=seconds)
-        return _read("RecoveryResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
+        return self._read("RecoveryResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
     async def promote(
         self, source_index: int | None = None, *, token: str = "", force: bool = False, supersede: bool = False
@@ -297,7 +297,7 @@ class AsyncClient(AsyncTrading):
         """
         body = {"source_index": source_index, "token": token, "force": force, "supersede": supersede}
         answer = await self.request("POST", "/v1/group/promote", body=body, attempt_timeout=TAKEOVER_SECONDS)
-        return _read("PromotionResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
+        return self._read("PromotionResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
     async def demote(self) -> Demotion:
         """Freeze the group, and return the token for ``promote`` when the group is archived to its end.
@@ -305,7 +305,7 @@ class AsyncClient(AsyncTrading):
         After OutcomeUnknown, the group may be frozen. Repeat the call, or use ``undemote``.
         """
         answer = await self.request("POST", "/v1/group/demotion", attempt_timeout=TAKEOVER_SECONDS)
-        return _read("Demotion", answer, OutcomeUnknown)  # type: ignore[no-any-return]
+        return self._read("Demotion", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 
     async def undemote(self) -> None:
         """Let a demoted group continue. Raises ApiRejected with the code ``fenced`` while its archive has a fence."""
@@ -371,23 +371,22 @@ class AsyncClient(AsyncTrading):
         """
         return self._remote.open_mailbox_session(cancel_on_disconnect)
 
+    def _read(self, model: str, answer: Document, failure: type[GroupError] = GroupError) -> Any:
+        """Read an answer. The models are imported here, because pydantic doubles the start time of a program."""
+        from pydantic import ValidationError
+
+        from orderbook.protocol import archive_responses, fields, reports, responses
+
+        try:
+            module = next(each for each in (reports, responses, archive_responses) if hasattr(each, model))
+            return getattr(module, model).model_validate(answer, extra="ignore", context=fields.FROM_ANY_VERSION)
+        except ValidationError as error:
+            field = ".".join(map(str, error.errors()[0]["loc"]))
+            raise failure(f"can't read {field} in the answer of the node{self._remote.version_note()}") from error
+
 
 def _period(day: date | str | None, last_day: date | str | None, zone: str, consistency: Consistency) -> Document:
     return {"day": day and str(day), "last_day": last_day and str(last_day), "zone": zone, "consistency": consistency}
-
-
-def _read(model: str, answer: Document, failure: type[GroupError] = GroupError) -> Any:
-    """Read an answer. The models are imported here, because pydantic doubles the start time of a program."""
-    from pydantic import ValidationError
-
-    from orderbook.protocol import archive_responses, reports, responses
-
-    try:
-        module = next(each for each in (reports, responses, archive_responses) if hasattr(each, model))
-        return getattr(module, model).model_validate(answer, extra="ignore")
-    except ValidationError as error:
-        field = ".".join(map(str, error.errors()[0]["loc"]))
-        raise failure(f"can't read {field} in the answer; the node may have another version") from error
 
 
 def _variable(name: str) -> str | None:

@@ -68,6 +68,8 @@ class Backend(Protocol):
 
     def principal(self) -> str: ...
 
+    def version_note(self) -> str: ...
+
     async def sleep(self, seconds: float) -> None: ...
 
     def time_ms(self) -> int: ...
@@ -152,6 +154,8 @@ class Converting:
             if type(event) is PairDefined or not self._listing.convert(event):
                 await self._convert_after_change(event)
         if result.rejected is not None:
+            if result.rejected.reason is RejectReason.MALFORMED:  # an older node may not know the command
+                result.rejected.message = (result.rejected.message + self._backend.version_note()).removeprefix("; ")
             if result.rejected.reason is RejectReason.WRONG_REVISION:
                 self._listing = Listing()  # the next order reads the new steps
             if result.rejected.reason is RejectReason.INSUFFICIENT_FUNDS:

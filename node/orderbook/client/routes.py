@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import MISSING, fields, is_dataclass
-from typing import Any, NamedTuple
+from functools import cache
+from typing import Any, NamedTuple, get_type_hints
 from urllib.parse import quote
 
 import msgspec
 
 from orderbook import book
-from orderbook.book.messages.raw_events import AMOUNT_FIELDS
+from orderbook.book.messages.raw_events import AMOUNT_FIELDS, enum_in, known_from_json
 from orderbook.book.reads.lists import MAX_PAGE, Page, TraderView
 from orderbook.book.reads.queries import AccountView, AssetView, BalanceView, BookView, PairView
 from orderbook.client.records import Trade
@@ -84,7 +85,9 @@ _POSTED: dict[type, str] = {  # commands whose fields are the body
 
 def result_of(answer: Document) -> book.CommandResult[int]:
     """Read the answer to a command, or the error for a rejected one."""
-    events = [*map(book.from_json, answer["events"])]
+    events = known_from_json(answer["events"])
+    if not events:
+        raise ValueError("the command has no event that this client knows")
     return book.CommandResult(events, answer.get("events_omitted", 0), answer.get("incarnation", ""))
 
 
@@ -127,18 +130,18 @@ def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
 
 
 def order_of(document: Document) -> book.OrderState[int]:
-    """Read an order of the API or of the history. Lax mode accepts amounts as strings."""
-    return msgspec.convert(document, book.OrderState[int], strict=False)
+    """Read an order of the API or of the history."""
+    return _record(book.OrderState, document)  # type: ignore[no-any-return]
 
 
 def trade_of(row: Document) -> Trade[int]:
     """Read a fill of the history."""
-    return msgspec.convert(row, Trade[int], strict=False)
+    return _record(Trade, row)  # type: ignore[no-any-return]
 
 
 def transferred_of(row: Document) -> book.Transferred[int]:
     """Read a transfer of the history."""
-    return msgspec.convert(row, book.Transferred[int], strict=False)
+    return _record(book.Transferred, row)  # type: ignore[no-any-return]
 
 
 def pairs_of(answer: Document) -> list[PairView]:
@@ -179,6 +182,17 @@ def _order_at(id: int | str) -> tuple[str, Document]:
 def _path_of(pair: str) -> str:
     base, _, quoted = pair.partition("/")
     return f"{quote(base, safe='')}/{quote(quoted, safe='')}"
+
+
+def _record(kind: Any, document: Document) -> Any:
+    """Read a dataclass whose enums may have values of a later version. Lax mode accepts amounts as strings."""
+    enums = {name: enum.received(document[name]) for name, enum in _enums_of(kind) if document.get(name)}
+    return msgspec.convert(document | enums, kind[int], strict=False)
+
+
+@cache
+def _enums_of(kind: Any) -> list[tuple[str, Any]]:
+    return [(name, enum) for name, hint in get_type_hints(kind).items() if (enum := enum_in(hint))]
 
 
 def _views(kind: Any, documents: list[Document]) -> list[Any]:

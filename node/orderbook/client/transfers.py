@@ -161,7 +161,7 @@ class AsyncTransfers(Converting):
         found, incarnation = answer["transfer"], answer["incarnation"]
         if found is None:
             return None
-        type, status = TransferType(found["type"]), TransferStatus(found["status"])
+        type, status = TransferType.received(found["type"]), TransferStatus.received(found["status"])
         withdrawal = found["withdrawal"] and await self._withdrawal(found["withdrawal"], incarnation)
         return Transfer(reference, type, status, found["time_ms"], incarnation, withdrawal=withdrawal)
 

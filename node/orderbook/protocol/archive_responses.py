@@ -8,7 +8,7 @@ from pydantic import Field
 
 from orderbook.protocol import fields as f
 
-Mode = Literal["restore", "standby", "inspect"]
+Mode = f.Extensible[Literal["restore", "standby", "inspect"]]
 Forced = Annotated[str | None, Field(description="what the last takeover was forced to do without; reconcile after it")]
 Skipped = Annotated[list[str], Field(description="unsigned branches, damaged objects and missing entries; up to 16")]
 
@@ -16,10 +16,10 @@ Skipped = Annotated[list[str], Field(description="unsigned branches, damaged obj
 class ArchiveProblem(f.Document):
     """The last failure of this node with an archive."""
 
-    reason: Literal[
+    reason: f.Extensible[Literal[
         "unavailable", "denied", "foreign", "fenced", "wrong_key", "not_demoted", "empty", "gap", "damaged",
         "unknown_version", "out_of_range",
-    ]  # fmt: skip
+    ]]  # fmt: skip
     message: str
 
 

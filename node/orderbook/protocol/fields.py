@@ -8,10 +8,10 @@ entry is applied (status 422).
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal, Self
+from typing import Annotated, Any, Literal, Self, TypeVar
 
 from msgspec import Meta
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, model_validator
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, WrapValidator, model_validator
 
 from orderbook.book.messages.constants import (
     BASIS_POINTS,
@@ -33,6 +33,18 @@ class Document(BaseModel):
     """A JSON object without additional keys. For integers it accepts no floats, strings or booleans."""
 
     model_config = ConfigDict(extra="forbid", frozen=True, strict=True)
+
+
+FROM_ANY_VERSION = "from any version"  # the context of pydantic in which a client reads a response
+
+
+def _accept_later_values(value: Any, validate: Any, info: Any) -> Any:
+    return value if info.context == FROM_ANY_VERSION and isinstance(value, str) else validate(value)
+
+
+_Names = TypeVar("_Names")
+Extensible = Annotated[_Names, WrapValidator(_accept_later_values)]
+"""A ``Literal`` in a response to which a later version may add values. A client accepts any string for it."""
 
 
 def checked(**rules: Any) -> tuple[Any, Meta]:
@@ -126,7 +138,7 @@ MemberId = Annotated[
 ]
 
 SideName = Literal["bid", "ask"]
-AccountsName = Literal["none", "spot"]
+AccountsName = Extensible[Literal["none", "spot"]]
 ConsistencyName = Literal["strong", "weak"]
 
 PathId = Annotated[int, Field(ge=1, le=MAX_INTEGER, description="id of the order"), BeforeValidator(whole_number)]

@@ -12,7 +12,7 @@ from sortedcontainers import SortedDict
 from orderbook.book.messages.enums import Side
 from orderbook.book.messages.events import Event
 from orderbook.book.messages.levels import LevelChange
-from orderbook.book.messages.raw_events import to_json, typed
+from orderbook.book.messages.raw_events import KIND, LAYOUTS, to_json, typed
 from raftgroup.state_machine import RawEvent
 
 EventSequence = tuple[int, int]  # log index, ordinal of the event in its entry
@@ -38,12 +38,17 @@ class LoggedEvent(NamedTuple):
     time_ms: int | None = None
 
     @property
+    def is_known(self) -> bool:
+        """False for a kind of event that a later version has added. Skip such an event."""
+        return self.fields[KIND] in LAYOUTS
+
+    @property
     def typed(self) -> Event[int]:
-        """The event with named fields, for example ``event.typed.order_id``. Only for events of an order book."""
+        """The event with named fields, for example ``event.typed.order_id``. Raises KeyError unless ``is_known``."""
         return typed(self.fields, self.sequence)
 
     def document(self) -> dict[str, Any]:
-        """Return the event as a JSON object. Only for events of an order book."""
+        """Return the event as a JSON object. Raises KeyError unless ``is_known``."""
         return to_json(self.fields, sequence=self.sequence)
 
 

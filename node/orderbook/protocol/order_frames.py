@@ -35,7 +35,7 @@ longer holds, the reply is REJECTED. A further READ of the mailbox at this node 
 it comes from the same stream, and otherwise with UNAVAILABLE.
 
 Compatibility: a later version may append fields, which receivers ignore. A request of an unknown kind closes the
-connection.
+connection. A client ignores a reply of an unknown kind, unless it waits for a reply with that request number.
 """
 
 from __future__ import annotations
@@ -165,6 +165,17 @@ class _Several(_Frame, tag=ReplyKind.SEVERAL.value):
     replies: list[Reply]
 
 
+class UnknownReply(Struct, array_like=True):
+    """A reply of a kind that a later version has added."""
+
+    kind: int
+    request: Number
+
+
+class _UndecodedSeveral(_Frame, tag=ReplyKind.SEVERAL.value):
+    replies: list[Raw]
+
+
 class _Kind(Struct, array_like=True):
     kind: RequestKind
 
@@ -238,10 +249,21 @@ def _explain(data: bytes, problem: str) -> str:
     return f"{name} must be {_ALLOWED.get(name, 'an integer from 0 to 2^63-1')}"
 
 
-def unpack_replies(data: bytes) -> list[Reply]:
+def unpack_replies(data: bytes) -> Sequence[Reply | UnknownReply]:
     """Decode the replies of a frame and check all fields. Raises ValueError."""
     try:
         frame = _REPLY.decode(data)
     except (ValueError, TypeError, RecursionError) as error:
+        with suppress(ValueError, TypeError, RecursionError):
+            return _unpack_one_by_one(data)
         raise ValueError(f"malformed reply: {error}") from error
     return frame.replies if isinstance(frame, _Several) else [frame]
+
+
+def _unpack_one_by_one(data: bytes) -> list[Reply | UnknownReply]:
+    """Decode a frame that may contain unknown kinds of replies. This is slower than decoding it at once."""
+    decode, known = msgspec.msgpack.decode, set(ReplyKind)
+    is_several = decode(data, type=UnknownReply).kind == ReplyKind.SEVERAL
+    parts = decode(data, type=_UndecodedSeveral).replies if is_several else [Raw(data)]
+    heads = [(part, decode(part, type=UnknownReply)) for part in parts]
+    return [decode(part, type=Reply) if head.kind in known else head for part, head in heads]

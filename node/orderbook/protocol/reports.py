@@ -30,7 +30,7 @@ _FORMULA = re.compile(r'(^|[;\t\r\n])(?=[\s"]*[-+=@\uff0d\uff0b\uff1d\uff20])')
 class Note(f.Document):
     """A reason why the figures are not final, not complete, or not checked."""
 
-    code: NoteCode
+    code: f.Extensible[NoteCode]
     message: str
 
 
@@ -64,7 +64,7 @@ class PairTotals(f.Document):
 class Line(f.Document):
     """A change of a balance by `amount` plus `fee`. A trade has a line for each of its assets."""
 
-    type: Literal["deposit", "withdrawal_held", "withdrawal_voided", "withdrawal", "move", "buy", "sell"]
+    type: f.Extensible[Literal["deposit", "withdrawal_held", "withdrawal_voided", "withdrawal", "move", "buy", "sell"]]
     time: Annotated[str, Field(description="log time in the zone, as ISO 8601 with its offset")]
     sequence: f.Sequence
     asset: str

@@ -422,14 +422,14 @@ class GroupMember(f.Document):
 
     name: str
     id: f.MemberId
-    role: Literal["voter", "outgoing", "learner"]
+    role: f.Extensible[Literal["voter", "outgoing", "learner"]]
     leader: bool
     connected: Annotated[bool, Field(description="this node has a connection to the member, or is the member")]
     match: Annotated[f.Index | None, Field(description="last log index on the member's disk")]
     lag: Annotated[int | None, Field(ge=0, description="entries that are not on the member's disk yet")]
     active: Annotated[bool | None, Field(description="has answered within an election timeout")]
     caught_up: Annotated[bool | None, Field(description="can become a voter")]
-    progress: Literal["probe", "replicate", "snapshot"] | None
+    progress: f.Extensible[Literal["probe", "replicate", "snapshot"]] | None
 
 
 class GroupConfiguration(f.Document):
@@ -501,14 +501,16 @@ class GroupResponse(f.Document):
     index: f.Index
     name: str
     id: f.MemberId
-    phase: Literal[
-        "unassigned", "standby", "member", "verifying", "outdated", "restoring", "quarantined", "halted", "stopped"
+    phase: f.Extensible[
+        Literal[
+            "unassigned", "standby", "member", "verifying", "outdated", "restoring", "quarantined", "halted", "stopped"
+        ]
     ]
     waits_for: Annotated[str, Field(description="why this node doesn't participate in a group yet")]
     online: bool
     incarnation: Annotated[str, Field(description="in hexadecimal; empty without a group")]
     group_id: Annotated[str, Field(description="in hexadecimal; equal on all nodes with the same group key")]
-    role: Literal["follower", "pre_candidate", "candidate", "leader", "learner"]
+    role: f.Extensible[Literal["follower", "pre_candidate", "candidate", "leader", "learner"]]
     term: int
     leader: str | None
     transferring_to: str | None
@@ -523,7 +525,7 @@ class GroupResponse(f.Document):
         int | None, Field(description="compared with the voters' clocks; null except on the leader")
     ]
     snapshot_index: f.Index
-    disk: Annotated[Health, Field(description="`ok`, `stalled`, or why the file system can't grow")]
+    disk: Annotated[f.Extensible[Health], Field(description="`ok`, `stalled`, or why the file system can't grow")]
     configuration: GroupConfiguration
     unassigned_nodes: Annotated[list[Identity], Field(description="connected nodes that can be added to the group")]
     nodes: Annotated[list[str], Field(description="URLs of all nodes, from the key `page.nodes`; may be empty")]
@@ -536,11 +538,13 @@ class GroupResponse(f.Document):
         bool, Field(description="after a takeover: no orders and no payouts until /v1/takeover/resume")
     ] = False
     horizon_ms: Annotated[int, Field(description="time of the newest transfer whose reference is forgotten, or 0")] = 0
-    engine: Annotated[Literal["compiled", "interpreted"], Field(description="form of this node's matching engine")]
+    engine: Annotated[
+        f.Extensible[Literal["compiled", "interpreted"]], Field(description="form of this node's matching engine")
+    ]
     book_filled: Annotated[
         float, Field(description="used share of the memory for open orders; new orders are rejected from 1 on")
     ]
-    auth: Annotated[Literal["none", "tokens"], Field(description="with `none`, every client is an admin")]
+    auth: Annotated[f.Extensible[Literal["none", "tokens"]], Field(description="with `none`, every client is an admin")]
     credentials: GroupCredentials
     token_key: TokenKey | None = None
     history_digest: Annotated[str, Field(description="by which the history recognizes nodes; not public")] = ""

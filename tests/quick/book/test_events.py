@@ -92,7 +92,7 @@ def test_from_json_is_the_inverse_of_to_json(kind: EventKind) -> None:
 
 @pytest.mark.parametrize(
     ("change", "message"),
-    [({"event": "born"}, "event must be one of accepted, "), ({"side": "buy"}, "side must be one of bid, ask"),
+    [({"event": "born"}, "event must be one of accepted, "), ({"event": None}, "event must be"),
      ({"event": "fill"}, "incomplete event fill: .*bid_order_id")],
 )  # fmt: skip
 def test_invalid_json_is_explained(change: dict[str, str], message: str) -> None:

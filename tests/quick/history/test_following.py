@@ -17,6 +17,7 @@ from orderbook import AsyncClient
 from orderbook.addons.history import reader
 from orderbook.addons.history.database import LOST_TRADES, Database
 from orderbook.addons.history.process import probe_application
+from orderbook.book import EventKind
 from orderbook.client.errors import ApiRejected
 from orderbook.protocol.history_queries import Request, Status
 from orderbook.server.api.http.errors import ApiError
@@ -25,6 +26,7 @@ from orderbook.server.api.routes.history import HISTORY_ROUTES
 from raftgroup.archive.objects import LogName
 from raftgroup.archive.target import Target
 from raftgroup.groups import administration
+from support.client.later_version import BOTH_VERSIONS, LaterVersion
 from support.faults.bucket import FaultyBucket
 from support.groups.members import PAIR, SECONDS
 from support.history.venue import MINTER, Venue, alone, crossing
@@ -451,3 +453,30 @@ async def test_the_history_of_another_group_stays(tmp_path: Path, stack: AsyncEx
     async with (await alone(tmp_path / "other", stack)).following(database) as follower:
         await until(lambda: "use an empty database" in follower.problem, "the problem")
     assert await lost_prices(database) == []
+
+
+async def test_the_history_stops_before_an_event_that_it_would_store_only_in_part(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    venue = await alone(tmp_path, stack)
+    later = LaterVersion(monkeypatch)
+    async with venue.following(database) as follower:
+        for price, (change, addition) in enumerate(
+            (
+                (lambda raw: [127, *raw[1:]], "the kind 127"),
+                (lambda raw: [*raw, 1], "a further field of fill"),
+                (lambda raw: [*raw[:7], 127, *raw[8:]], "the taker_side 127 of fill"),
+            ),
+            100,
+        ):
+            later.change_event = lambda raw, change=change: change(raw) if raw[0] == EventKind.FILL else raw
+            index = await venue.trade(price)
+            await until(lambda addition=addition: addition in follower.problem)
+            assert BOTH_VERSIONS in follower.problem and follower.position.log_index < index
+            later.change_event = lambda raw: raw  # as after an upgrade of the history
+            await until(lambda index=index: follower.position.log_index >= index)
+        assert [fill["price"] for fill in (await venue.api.call("GET", "/v1/history/fills"))["fills"]] == [
+            100,
+            101,
+            102,
+        ]

@@ -62,6 +62,8 @@ class LocalConnection:
 
 
 class LocalFeedConnection:
+    node_version = ""
+
     def __init__(self, feeds: Feeds, connection: LocalConnection, subscription: Subscription) -> None:
         self._feeds = feeds
         self._connection = connection

@@ -134,7 +134,7 @@ def order_document(symbol: Symbol, order: OrderState[int]) -> Document:
         "updateTime": order.updated_ms,
         "isWorking": order.status != "waiting",
         "workingTime": -1 if order.status == "waiting" else order.created_ms,
-        "selfTradePreventionMode": _MODES[order.self_trade],
+        "selfTradePreventionMode": _MODES.get(order.self_trade) or order.self_trade.upper(),
     }
     if order.filled:  # not a field of the spot API, but NautilusTrader needs it for a fill that it has missed
         document["avgPrice"] = symbol.average_price(Fraction(order.value, order.filled * symbol.quote_units))

@@ -154,7 +154,7 @@ class MailboxOutbox(Outbox):
         for item in page.items:
             is_renumbered = item.number < renumbered_end  # by a reset; the client may have it under its old number
             self.sent = item.number
-            if not (is_renumbered and item.is_admin):
+            if not (item.is_admin and (is_renumbered or not item.text)):  # without a text, it is an unknown event
                 writer.fill_gap(gap, item.number)
                 writer.write(self._body(item), item.number, f"{_RESEND}Y{SOH}" if is_renumbered else "")
                 gap = item.number + 1

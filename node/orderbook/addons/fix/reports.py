@@ -197,7 +197,9 @@ def _terms(report: Report[int], pair: Pair) -> str:
     is_stop = report.trigger_price or report.trailing_ticks or report.trailing_bps
     type = OrdType.MARKET_IF_TOUCHED if report.take_profit else (2 if report.price else 1) + (2 if is_stop else 0)
     size = f"152={pair.quote_unit.text(report.funds)}" if report.funds else f"38={_text(pair.lot, report.quantity)}"
-    terms = f"{size}\x0140={type}\x0159={TIMES_IN_FORCE[report.time_in_force]}\x01"
+    terms = f"{size}\x0140={type}\x01"
+    if time_in_force := TIMES_IN_FORCE.get(report.time_in_force):  # a later version may have further ones
+        terms += f"59={time_in_force}\x01"
     if price := report.price or report.worst_price:
         terms += f"44={_text(pair.tick, price)}\x01"
     if report.expires:

@@ -26,7 +26,7 @@ from raftgroup.state_machine import RawEvent
 
 _OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the id follows kind and offset
 _EXECUTION = position_of(Report, "execution")
-_NOT_STORED = (c.REJECTED, c.MAILBOX_CHANGED)
+NOT_STORED = (c.REJECTED, c.MAILBOX_CHANGED)
 _REPEATS = (c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)
 _REPORTED = (
     "quantity", "open", "filled", "value", "fee", "client_order_id", "client_list_id", "post_only", "take_profit",
@@ -61,7 +61,7 @@ def stored_events(entry: Entry) -> dict[int, RawEvent]:
     return {
         ordinal: event
         for ordinal, event in enumerate(entry.events)
-        if event[0] not in _NOT_STORED and (event[0] != c.REPORT or event[_EXECUTION] not in _REPEATS)
+        if event[0] not in NOT_STORED and (event[0] != c.REPORT or event[_EXECUTION] not in _REPEATS)
     }
 
 

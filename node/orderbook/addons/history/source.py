@@ -2,6 +2,9 @@
 
 Entries are reported as missing only if they are gone for good, or if their archive is skipped. If an archive fails or
 is behind, that is an error, and the caller tries again.
+
+It is also an error if a node of a later version sends an event that the history would store only in part. The history
+then stays before that event until it is upgraded. If it skipped the event, its tables would be wrong for good.
 """
 
 from __future__ import annotations
@@ -13,13 +16,15 @@ from contextlib import aclosing, suppress
 from itertools import groupby
 
 from orderbook.addons.history.archives import NO_END, Archives, Stretch
-from orderbook.addons.history.records import Batch, Entry
+from orderbook.addons.history.records import NOT_STORED, Batch, Entry
 from orderbook.book import OrderBook
+from orderbook.book.messages.raw_events import FIRST_FIELD, KIND, addition_in
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.transport.feed import Feed
 from orderbook.protocol.archive_responses import GroupArchive
 from orderbook.protocol.feed_frames import AUDITED, Audited, FeedKind
 from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
+from orderbook.protocol.versions import version_note
 from orderbook.server.feeds.audit import Trail
 from raftgroup.archive.bucket import ArchiveError, Reason
 from raftgroup.archive.catalog import Chain
@@ -90,7 +95,9 @@ class Source:
                 next_index = (feed.token or start).next[0]
                 last = (next_index if gap is None else gap.wanted[0]) - 1
                 if last > after or (gap is None and feed.live and self._runtime.monotonic() >= heartbeat_at):
-                    yield Batch(after + 1, last, _entries([each for each in events if each.sequence[0] <= last]))
+                    complete = [each for each in events if each.sequence[0] <= last]
+                    _require_known(complete, feed.node_version)
+                    yield Batch(after + 1, last, _entries(complete))
                     after, events = last, [each for each in events if each.sequence[0] > last]
                     heartbeat_at = self._runtime.monotonic() + HEARTBEAT_SECONDS
                 if gap is not None:
@@ -196,6 +203,18 @@ async def _receive(feed: Feed[LoggedEvent], events: list[LoggedEvent]) -> Gap | 
     except Gap as gap:
         return gap
     return None
+
+
+def _require_known(events: list[LoggedEvent], node_version: str) -> None:
+    """Raise GroupError if an event that the history stores has a kind, a field or a value of a later version."""
+    for sequence, raw, _ in events:
+        if raw[KIND] == AUDITED:
+            addition = "a further field of an audit record" if len(raw) > FIRST_FIELD + len(Audited._fields) else ""
+        else:
+            addition = "" if raw[KIND] in NOT_STORED else addition_in(raw)
+        if addition:
+            problem = f"upgrade the history, because it can't store {addition} in the event {sequence}"
+            raise GroupError(problem + version_note(node_version))
 
 
 def _entries(events: list[LoggedEvent]) -> list[Entry]:

@@ -10,7 +10,11 @@ from orderbook.book.messages import constants as c
 
 
 class CodedEnum(StrEnum):
-    """A member equals its name in JSON, as in ``Side.BID == "bid"``. It never equals its integer ``code``."""
+    """A member equals its name in JSON, as in ``Side.BID == "bid"``. It never equals its integer ``code``.
+
+    A node of a later version can send a value that is not a member here. ``received`` keeps such a value, so that a
+    program can treat it like any other value that it has no special case for. ``of`` and ``parse`` reject it.
+    """
 
     code: int
 
@@ -22,6 +26,20 @@ class CodedEnum(StrEnum):
 
     def __repr__(self) -> str:
         return repr(self.value)
+
+    def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:  # by default, only members can be pickled
+        return self.received, (self.value, self.code)
+
+    @classmethod
+    def received(cls, value: str, code: int = 0) -> Self:
+        """Return the member with this name in JSON, or else a new instance that equals the name and is no member."""
+        if not isinstance(value, str):
+            raise TypeError(f"a {cls.__name__} must be a string, not {value!r}")
+        found: Any = cls._value2member_map_.get(value)
+        if found is None:
+            found = str.__new__(cls, value)
+            found._name_, found._value_, found.code = value.upper(), value, code
+        return found  # type: ignore[no-any-return]
 
     @classmethod
     def of(cls, code: int) -> Self:
@@ -40,10 +58,22 @@ class CodedEnum(StrEnum):
             raise ValueError(f"{field} must be one of {', '.join(cls)}, not {value!r}") from None
 
 
+class _ByCode(dict[int, Any]):
+    def __init__(self, enum: type[CodedEnum]) -> None:
+        super().__init__({member.code: member for member in enum})
+        self._enum = enum
+
+    def __missing__(self, code: int) -> Any:
+        return self._enum.received(f"unknown_{code:d}", code) if code else None
+
+
 @cache
 def by_code(enum: type[CodedEnum]) -> dict[int, Any]:
-    """Return the members of an enum by their codes. A lookup in the result is faster than ``of``."""
-    return {member.code: member for member in enum}
+    """Return the members of an enum by their codes. A lookup in the result is faster than ``of``.
+
+    The code 0 gives None. The code of a later version, such as 127, gives a value with the name ``unknown_127``.
+    """
+    return _ByCode(enum)
 
 
 class Side(CodedEnum):

@@ -34,18 +34,18 @@ def level_changes(event: RawEvent) -> tuple[LevelChange, ...]:
         maker_side = c.ASK if taker_side == c.BID else c.BID
         return (LevelChange(pair, _SIDES[maker_side], price, -quantity, 0 if maker_open else -1),)
     if kind == c.CANCELLED:
-        _, _, _, pair, side, price, quantity, open, _, reason = event
+        _, _, _, pair, side, price, quantity, open, _, reason, *_ = event
         if reason in NOT_RESTING_REASONS:
             return ()
         return (LevelChange(pair, _SIDES[side], price, -quantity, 0 if open else -1),)
     if kind == c.EXPIRED:
-        _, _, _, pair, side, price, quantity, _ = event
+        _, _, _, pair, side, price, quantity, *_ = event
         return (LevelChange(pair, _SIDES[side], price, -quantity, -1),)
     if kind == c.CONTINUED:
-        _, _, _, pair, side, price, _, _, resting, _ = event
+        _, _, _, pair, side, price, _, _, resting, *_ = event
         return (LevelChange(pair, _SIDES[side], price, resting, 1),) if resting else ()
     if kind == c.AMENDED:
-        _, _, _, pair, side, price, _, _, resting, _, old_price, _, old_open, _ = event
+        _, _, _, pair, side, price, _, _, resting, _, old_price, _, old_open, *_ = event
         gone = LevelChange(pair, _SIDES[side], old_price, -old_open, -1)
         return (gone, LevelChange(pair, _SIDES[side], price, resting, 1)) if resting else (gone,)
     return ()

@@ -5,16 +5,20 @@ for enums and 0 for None. Fields with a default may be missing at the end. The s
 
 ``offset`` is the position in the batch of the command that caused the event. It is -1 for events without a command:
 expiries at the start of a batch, cancellations for a closed session, and the events of a tick.
+
+A later version may add kinds of events, fields at the end of an event, and values of enums. The conversions drop such
+fields and keep such values. They can't convert such a kind, so a reader of another process skips the events whose kind
+is not in ``LAYOUTS``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import fields
 from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from orderbook.book.messages import constants as c
-from orderbook.book.messages.enums import CancelReason, CodedEnum, by_code
+from orderbook.book.messages.enums import CodedEnum, by_code
 from orderbook.book.messages.events import Accepted, BaseEvent, Event, Fill
 from raftgroup.state_machine import RawEvent
 
@@ -24,7 +28,8 @@ FIRST_FIELD: Final = 2
 # Fields that count units of an asset. JSON has them as strings of digits, because they can exceed 2^53.
 AMOUNT_FIELDS = frozenset(("value", "fee", "last_fee", "funds", "amount", "free", "held", "max_value", "min_value"))
 # The reasons for the cancellation of an order that was not resting, and so was in no price level.
-NOT_RESTING_REASONS = frozenset(reason.code for reason in CancelReason if reason.code >= c.IOC_REMAINDER)
+# This includes the codes that later versions can add.
+NOT_RESTING_REASONS = frozenset(range(c.IOC_REMAINDER, 128))
 
 Converter = Callable[[Any], Any]
 
@@ -38,8 +43,11 @@ class Layout:
         self.name = event_class.kind.name.lower()
         self.types = {field.name: hints[field.name] for field in fields(event_class) if not field.kw_only}
         self.positions = {name: position for position, name in enumerate(self.types, FIRST_FIELD)}
+        self.typed_fields = slice(FIRST_FIELD, FIRST_FIELD + len(self.types))
         self.to_json = [(name, _json_converter(name, hint)) for name, hint in self.types.items()]
         self.from_json = [(name, read) for name, hint in self.types.items() if (read := _json_reader(name, hint))]
+        enums = ((name, enum_in(hint)) for name, hint in self.types.items())
+        self.enums = [(name, self.positions[name], by_code(enum)) for name, enum in enums if enum]
         converters = enumerate(map(_typed_converter, self.types.values()))
         self.to_typed = [(index, convert) for index, convert in converters if convert is not None]
 
@@ -52,19 +60,20 @@ def enum_in(hint: Any) -> type[CodedEnum] | None:
 
 def _typed_converter(hint: Any) -> Converter | None:
     if enum := enum_in(hint):
-        return {0: None, **by_code(enum)}.__getitem__
+        return by_code(enum).__getitem__
     return (lambda value: value or None) if type(None) in get_args(hint) else None
 
 
 def _json_converter(name: str, hint: Any) -> Converter | None:
     if enum := enum_in(hint):
-        return {0: None, **{member.code: member.value for member in enum}}.__getitem__
+        members = by_code(enum)
+        return lambda code: members[code]._value_ if code else None
     return str if name in AMOUNT_FIELDS else _typed_converter(hint)
 
 
 def _json_reader(name: str, hint: Any) -> Converter | None:
     if enum := enum_in(hint):
-        return lambda value: None if value is None else enum.parse(value, name)
+        return lambda value: None if value is None else enum.received(value)
     return int if name in AMOUNT_FIELDS else None
 
 
@@ -79,8 +88,9 @@ def position_of(event_class: type[BaseEvent], field: str) -> int:
 
 
 def typed(raw: RawEvent, sequence: tuple[int, int]) -> Event[int]:
-    """Convert a raw event to the class of its kind."""
-    layout, values = LAYOUTS[raw[KIND]], [*raw[FIRST_FIELD:]]
+    """Convert a raw event to the class of its kind. Raises KeyError for a kind of a later version."""
+    layout = LAYOUTS[raw[KIND]]
+    values = [*raw[layout.typed_fields]]
     count = len(values)
     for index, convert in layout.to_typed:
         if index < count:
@@ -105,7 +115,7 @@ def to_json(raw: RawEvent, *, line: int | None = None, sequence: tuple[int, int]
 def from_json(document: Mapping[str, Any]) -> Event[int]:
     """Convert the result of ``to_json``, which must have a sequence, to an event. Unknown keys are ignored.
 
-    Raises ValueError if the kind or the value of an enum is unknown, or if a field is missing.
+    Raises ValueError if the kind is unknown, or if a field is missing.
     """
     layout = _BY_NAME.get(document.get("event", ""))
     if layout is None:
@@ -121,6 +131,24 @@ def from_json(document: Mapping[str, Any]) -> Event[int]:
     except TypeError as error:
         raise ValueError(f"incomplete event {layout.name}: {error}") from error
     return event
+
+
+def known_from_json(documents: Iterable[Mapping[str, Any]]) -> list[Event[int]]:
+    """Convert events with ``from_json``, and skip the kinds of a later version."""
+    return [from_json(document) for document in documents if document["event"] in _BY_NAME]
+
+
+def addition_in(raw: RawEvent) -> str:
+    """Describe the part of an event that only a later version knows. Return an empty text if there is none."""
+    layout = LAYOUTS.get(raw[KIND])
+    if layout is None:
+        return f"the kind {raw[KIND]}"
+    if len(raw) > layout.typed_fields.stop:
+        return f"a further field of {layout.name}"
+    for name, position, members in layout.enums:
+        if position < len(raw) and raw[position] and raw[position] not in members:
+            return f"the {name} {raw[position]} of {layout.name}"
+    return ""
 
 
 # --- visibility -------------------------------------------------------------------------------------------------------

@@ -18,9 +18,9 @@ from zlib import crc32
 import msgpack
 
 from orderbook.book.messages import constants as c
-from orderbook.book.messages.enums import OrderStatus
+from orderbook.book.messages.enums import OrderStatus, by_code
 from orderbook.book.messages.events import Event
-from orderbook.book.messages.raw_events import typed
+from orderbook.book.messages.raw_events import KIND, LAYOUTS, typed
 from orderbook.book.state.state_hash import HASH_MASK
 from raftgroup.state_machine import RawEvent
 
@@ -73,6 +73,8 @@ class MailboxItem(NamedTuple):
 
     The text of an event is the ``request`` that it answers, or empty. If it rejects a cancel or an amend, the last
     three fields describe the named order, provided that the book has it.
+
+    An event that only a later version knows keeps its number, and becomes an empty text with ``is_admin``.
     """
 
     number: int
@@ -114,7 +116,7 @@ def unpack_item(number: int, data: bytes) -> tuple[MailboxItem, RawEvent | None,
     """Return an item without its event, the raw event, and the sequence of that."""
     time_ms, is_admin, recovery, index, ordinal, order_id, status, filled, length = _HEAD.unpack_from(data)
     end = _HEAD.size + length
-    text, order_status = data[_HEAD.size : end].decode(), OrderStatus.of(status) if status else None
+    text, order_status = data[_HEAD.size : end].decode(), by_code(OrderStatus)[status]
     item = MailboxItem(number, time_ms, text, is_admin, None, recovery, order_id, order_status, filled)
     return item, msgpack.unpackb(data[end:], use_list=False) if len(data) > end else None, (index, ordinal)
 
@@ -309,4 +311,6 @@ def _view(mailbox: Mailbox, recovery: int) -> MailboxView:
 
 def typed_item(number: int, data: bytes) -> MailboxItem:
     item, event, sequence = unpack_item(number, data)
+    if event is not None and event[KIND] not in LAYOUTS:
+        return MailboxItem(number, item.time_ms, is_admin=True)
     return item if event is None else item._replace(event=typed(event, sequence))

@@ -13,7 +13,7 @@ from typing import IO
 
 from orderbook.book import EventKind, typed
 from orderbook.book.messages.events import PairDefined, Rejected
-from orderbook.book.messages.raw_events import KIND, OFFSET
+from orderbook.book.messages.raw_events import KIND, LAYOUTS, OFFSET
 from orderbook.cli.framework.output import STANDARD, open_output, required
 from orderbook.cli.match.files import event_line
 from orderbook.cli.replay.batches import NO_LINE, Batch
@@ -209,6 +209,9 @@ class Replay:
             if event is None or event[OFFSET] < 0:
                 continue
             line = batch.lines[event[OFFSET]]
+            if event[KIND] not in LAYOUTS:  # of a later version; the summary shows that the output lacks it
+                checkpoint.counts["unknown"] = checkpoint.counts.get("unknown", 0) + 1
+                continue
             if line == NO_LINE:
                 if batch.is_preamble:
                     _check_defined(tuple(event))

@@ -15,10 +15,11 @@ import msgpack
 
 from orderbook.book import Command, CommandResult, typed
 from orderbook.book.messages.codec import pack_command
-from orderbook.book.messages.raw_events import OFFSET
+from orderbook.book.messages.raw_events import KIND, LAYOUTS, OFFSET
 from orderbook.client.errors import GroupError, OutcomeUnknown, Unavailable, Unreachable
 from orderbook.client.transport.order_stream import OrderStream
 from orderbook.protocol.order_frames import BatchAnswer
+from orderbook.protocol.versions import unreadable
 from raftgroup.runtime import Conditions, Runtime, Timer
 from raftgroup.sessions.client import SessionClient
 from raftgroup.tracing import Kind, Span, Tracer
@@ -77,7 +78,7 @@ class Batches:
         self._read = read or results_of
         self._span: Span | None = None  # of the next batch
         self._rows: list[bytes] = []  # the next batch
-        self._places: list[tuple[_Call, int]] = []  # for the result of each row
+        self._slots: list[tuple[_Call, int]] = []  # for the result of each row
         self._bytes = 0
         self._is_scheduled = False
         self._in_flight = 0  # batches
@@ -91,6 +92,10 @@ class Batches:
     def is_connected(self) -> bool:
         return self._stream.is_connected
 
+    @property
+    def node_version(self) -> str:
+        return self._stream.node_version
+
     def submit(self, commands: Sequence[Command]) -> asyncio.Future[list[Any]]:
         """Send commands after all earlier ones, even if the future is cancelled. They share a batch if they fit one.
 
@@ -98,13 +103,13 @@ class Batches:
         """
         rows = [pack_command(command.encoded()) for command in commands]
         call = _Call(len(rows))
-        if len(rows) > 1 and self._rows and not self._has_room(rows):
+        if len(rows) > 1 and self._rows and not self._fit(rows):
             self._send()
-        for place, row in enumerate(rows):
+        for index, row in enumerate(rows):
             if self._tracer is not None and not self._rows:
                 self._span = self._tracer.begin("orderbook.execute", None, self._runtime.monotonic(), Kind.CLIENT)
             self._rows.append(row)
-            self._places.append((call, place))
+            self._slots.append((call, index))
             self._bytes += len(row)
             if len(self._rows) >= BATCH_COMMANDS or self._bytes >= BATCH_BYTES:
                 self._send()
@@ -115,7 +120,7 @@ class Batches:
             self._runtime.call_soon(self._flush)
         return call.future
 
-    def _has_room(self, rows: list[bytes]) -> bool:
+    def _fit(self, rows: list[bytes]) -> bool:
         return len(self._rows) + len(rows) <= BATCH_COMMANDS and self._bytes + sum(map(len, rows)) <= BATCH_BYTES
 
     async def settle(self) -> None:
@@ -143,18 +148,18 @@ class Batches:
             self._send()
 
     def _send(self) -> None:
-        body, places, span = _PACKER.pack_array_header(len(self._rows)) + b"".join(self._rows), self._places, self._span
-        self._rows, self._places, self._bytes, self._span = [], [], 0, None
+        body, slots, span = _PACKER.pack_array_header(len(self._rows)) + b"".join(self._rows), self._slots, self._span
+        self._rows, self._slots, self._bytes, self._span = [], [], 0, None
 
         def done(answer: BatchAnswer, error: GroupError | None) -> None:
             self._in_flight -= 1
             if error is None:
                 self._progress_at = self._runtime.monotonic()
-                _answer(places, self._read(answer, len(places)))
+                self._on_answer(slots, answer)
             else:
-                _fail(places, self._explained(error) if self._is_giving_up else error)
+                _fail(slots, self._explained(error) if self._is_giving_up else error)
             if span is not None:
-                span.end(self._runtime.monotonic(), {"orderbook.commands": len(places)}, str(error or ""))
+                span.end(self._runtime.monotonic(), {"orderbook.commands": len(slots)}, str(error or ""))
             self._conditions.check()
 
         if not self._in_flight:
@@ -162,7 +167,16 @@ class Batches:
         if self._watch is None:
             self._watch = self._runtime.call_later(self._patience, self._check_progress)
         self._in_flight += 1
-        self._session.submit(len(places), body, done, span.context if span is not None else None)
+        self._session.submit(len(slots), body, done, span.context if span is not None else None)
+
+    def _on_answer(self, slots: list[tuple[_Call, int]], answer: BatchAnswer) -> None:
+        try:
+            results = self._read(answer, len(slots))
+        except Exception as error:  # noqa: BLE001 - the callers get the error; otherwise they would wait for ever
+            problem = unreadable(error, self.node_version)
+            _fail(slots, OutcomeUnknown(f"the command may have been executed, but the client {problem}"))
+        else:
+            _answer(slots, results)
 
     def _check_progress(self) -> None:
         self._watch = None
@@ -186,25 +200,34 @@ class Batches:
 
 
 def results_of(answer: BatchAnswer, commands: int) -> list[CommandResult[int]]:
-    """Return the result of each command of a batch."""
+    """Return the result of each command of a batch, without the kinds of events that a later version has added.
+
+    Raises ValueError if a command has no other event.
+    """
     index = answer.log_index
     events: list[list[Any]] = [[] for _ in range(commands)]
     for ordinal, raw in enumerate(answer.events, answer.first_ordinal):
         if raw is not None and raw[OFFSET] >= 0:
-            events[raw[OFFSET]].append(typed(raw, (index, ordinal)))
+            try:
+                events[raw[OFFSET]].append(typed(raw, (index, ordinal)))
+            except KeyError:  # a test before the call would slow down all events
+                if raw[KIND] in LAYOUTS:
+                    raise
+    if not all(events):
+        raise ValueError("a command has no event that this client knows")
     return [*map(CommandResult, events)]
 
 
-def _answer(places: list[tuple[_Call, int]], results: list[Any]) -> None:
-    for (call, place), result in zip(places, results, strict=True):
-        call.results[place] = result
+def _answer(slots: list[tuple[_Call, int]], results: list[Any]) -> None:
+    for (call, index), result in zip(slots, results, strict=True):
+        call.results[index] = result
         call.waiting -= 1
         if not call.waiting:
             call.end()
 
 
-def _fail(places: list[tuple[_Call, int]], error: GroupError) -> None:
-    for call, _ in places:
+def _fail(slots: list[tuple[_Call, int]], error: GroupError) -> None:
+    for call, _ in slots:
         if not isinstance(call.error, OutcomeUnknown):
             call.error = error
         call.failed += 1

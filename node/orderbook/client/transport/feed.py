@@ -8,7 +8,11 @@ It raises an error only if events may be missing:
 - ``Gap``: all nodes have dropped the next events, or those that may still have them are unreachable for ``patience``
   seconds.
 - ``Reset``: the group was recovered and has a new incarnation.
-- ``SubscriptionRejected``: all nodes reject the subscription. This ends the feed.
+- ``SubscriptionRejected``: all nodes reject the subscription, or the next frame is unreadable for ``patience`` seconds.
+  This ends the feed.
+
+A feed of events passes on the kinds of events that a later version has added, unless it is ``known_only``. A feed of
+fills skips them. A skipped event keeps its sequence, so tokens mean the same in all versions.
 
 A feed of the book raises neither ``Gap`` nor ``Reset``. It continues with new snapshots.
 
@@ -25,8 +29,8 @@ from typing import Any, Generic, Protocol, Self, TypeVar
 
 from orderbook.book import Side
 from orderbook.book.messages.levels import LevelChange
-from orderbook.book.messages.raw_events import typed
-from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, MalformedFeedFrame, unpack_feed_frame
+from orderbook.book.messages.raw_events import KIND, LAYOUTS, typed
+from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, unpack_feed_frame
 from orderbook.protocol.market_data import (
     BookDelta,
     BookSnapshot,
@@ -38,6 +42,7 @@ from orderbook.protocol.market_data import (
     SubscriptionRejected,
     levels_from_wire,
 )
+from orderbook.protocol.versions import INCOMPATIBLE, unreadable
 from raftgroup.backoff import Backoff
 from raftgroup.runtime import Conditions, Runtime
 from raftgroup.streams.when import StreamWhen
@@ -48,6 +53,8 @@ UNKNOWN_PAIR = "unknown_pair"
 
 class FeedConnection(Protocol):
     """A connection of a feed to a node."""
+
+    node_version: str
 
     async def receive(self) -> bytes | None:
         """Return the next frame, or None after the last one."""
@@ -103,11 +110,13 @@ class Feed(Generic[T]):
         start: ResumeToken | EventSequence | None = None,
         trader: str | None = None,
         audit: bool = False,
+        known_only: bool = False,
         patience: float = 10.0,
         ahead: int = 10_000,
     ) -> None:
         self.statistics = FeedReaderStatistics()
         self.address = ""  # of the node that it reads from
+        self.node_version = ""  # of that node
         self.problems: dict[str, str] = {}  # why each node could last not be reached
         self._runtime = runtime
         self._source = source
@@ -115,6 +124,7 @@ class Feed(Generic[T]):
         self._pair = pair
         self._trader = trader
         self._audit = audit
+        self._known_only = known_only or kind is FeedKind.FILLS
         self._patience = patience
         self._ahead = ahead
 
@@ -134,6 +144,7 @@ class Feed(Generic[T]):
         self._rejected_by: dict[str, None] = {}
         self._rejected_since = 0.0
         self._rejection: SubscriptionRejected | None = None  # once all nodes have rejected the subscription
+        self._unreadable: tuple[EventSequence | None, float] | None = None  # where a frame was unreadable, since when
         self._live = False
         self._closed = False
         self._conditions = Conditions()
@@ -250,6 +261,7 @@ class Feed(Generic[T]):
         return FeedRequest(*wanted, oldest=bool(self._oldest_at), trader=self._trader, audit=self._audit)
 
     async def _read(self, address: str, connection: FeedConnection) -> None:
+        self.node_version = connection.node_version
         try:
             while (data := await connection.receive()) is not None:
                 frame = unpack_feed_frame(data)
@@ -259,8 +271,8 @@ class Feed(Generic[T]):
                     await self._conditions.until(lambda: len(self._items) < self._ahead, None, "space in the buffer")
         except ConnectionError:
             pass
-        except MalformedFeedFrame:
-            self.statistics.malformed += 1
+        except (ValueError, TypeError, LookupError) as error:
+            self._on_unreadable(address, error)
         finally:
             self._live = False
             await connection.close()
@@ -290,9 +302,10 @@ class Feed(Generic[T]):
             self._on_entry(index, time_ms, rows, more and index == entries[-1][0])
 
     def _on_entry(self, index: int, time_ms: int, rows: list[Any], more: bool) -> None:
+        known_only = self._known_only
         for ordinal, event in rows:
             sequence = (index, ordinal)
-            if self._is_new(sequence):
+            if self._is_new(sequence) and (not known_only or event[KIND] in LAYOUTS):
                 fields = tuple(event)
                 item = (
                     typed(fields, sequence) if self._kind is FeedKind.FILLS else LoggedEvent(sequence, fields, time_ms)
@@ -371,9 +384,24 @@ class Feed(Generic[T]):
         self._rejected_by[address] = None
         may_change = rejection.code == UNKNOWN_PAIR and now - self._rejected_since < self._patience
         if not may_change and all(other in self._rejected_by for other in self._source.addresses):
-            self._rejection = rejection
-            self._closed = True
-            self._put(rejection, self._next)
+            self._end_with(rejection)
+
+    def _on_unreadable(self, address: str, error: Exception) -> None:
+        """Let the feed try the other nodes, which may have another version. End it after ``patience`` seconds."""
+        self.statistics.malformed += 1
+        if self._kind is not FeedKind.BOOK and self._items and (after := self._items[-1][1]) is not None:
+            self._advance(after)  # the first events of the frame may have been readable, and must not be repeated
+        problem = self.problems[address] = unreadable(error, self.node_version)
+        now = self._runtime.monotonic()
+        if self._unreadable is None or self._unreadable[0] != self._next:
+            self._unreadable = self._next, now
+        if now - self._unreadable[1] >= self._patience:
+            self._end_with(SubscriptionRejected(INCOMPATIBLE, problem))
+
+    def _end_with(self, rejection: SubscriptionRejected) -> None:
+        self._rejection = rejection
+        self._closed = True
+        self._put(rejection, self._next)
 
 
 _ON_FRAME: dict[int, Callable[..., None]] = {

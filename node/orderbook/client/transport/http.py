@@ -17,16 +17,18 @@ import asyncio
 import json
 import re
 import ssl
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any
 
 import aiohttp
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
 from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized, Unreachable, advice_for
+from orderbook.protocol.versions import VERSION_HEADER, unreadable, version_note
 from raftgroup.backoff import Backoff
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
+from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
 
 Document = dict[str, Any]
@@ -34,6 +36,8 @@ Document = dict[str, Any]
 KEY_HEADER = "Idempotency-Key"
 RETRY_AFTER_BOUNDS = (0.05, 10.0)  # seconds; the Retry-After header is clamped to this range
 ANSWER_BYTES = 64 << 20  # far more than the largest answer of a node
+# The error codes for a request that a node of another version may not understand
+NOT_UNDERSTOOD = ("invalid_request", "invalid_query", "not_found", "method_not_allowed")
 _CHUNK_BYTES = 1 << 16
 _REJECTED_BY_GROUP = 422  # final for all attempts with the same key; other rejections come from a single node
 _NOT_EXECUTED_CODES = ("snapshot_failed",)  # for any other code, status 500 means outcome unknown
@@ -70,7 +74,7 @@ class HttpConnection:
     attempt_timeout: the time in seconds to wait for the answer of one node.
     answer_bytes: the maximum size of an answer. A read with a larger one raises ApiRejected.
 
-    ``address`` is the node that gets the next request.
+    ``address`` is the node that gets the next request, and ``node_version`` the version in the last response.
     """
 
     def __init__(
@@ -88,6 +92,7 @@ class HttpConnection:
             raise ValueError("an API client needs the address of at least one node")
         self.addresses = [address.rstrip("/") for address in addresses]
         self.address = self.addresses[0]
+        self.node_version = ""
         self.patience = patience
         self._runtime = runtime
         self._http = http
@@ -118,6 +123,14 @@ class HttpConnection:
         checked = None if key is None else checked_key(key)
         request = _Request(method, path, query or {}, body, checked, attempt_timeout or self._attempt_timeout)
         return await self._send_with_retries(request, address, self.patience if patience is None else patience)
+
+    @contextmanager
+    def reading(self, failure: type[GroupError] = GroupError) -> Iterator[None]:
+        """Raise ``failure`` if the enclosed code can't read an answer. After a change, pass OutcomeUnknown."""
+        try:
+            yield
+        except (ValueError, TypeError, LookupError) as error:
+            raise failure(unreadable(error, self.node_version)) from error
 
     async def _send_with_retries(self, request: _Request, address: str | None, patience: float) -> Document:
         """Try the nodes in turn, or only ``address``, while that is safe and ``patience`` lasts."""
@@ -184,9 +197,10 @@ class HttpConnection:
                 middlewares=(_send_once,) if request.writes else None,
             ) as response:
                 text = await self._text_of(response, request)
+                self.node_version = response.headers.get(VERSION_HEADER, "")
                 if response.status == 429:
                     raise _NotExecuted(_message_of(text), "over_budget", pause=_pause_of(response.headers))
-                return _document_of(response.status, text, request.writes)
+                return _document_of(response.status, text, request.writes, self.node_version)
         except _NOT_SENT as error:
             raise _NotExecuted(connection_problem(error, address)) from error
         except TimeoutError as error:
@@ -321,7 +335,7 @@ def _lost_answer(error: Exception, scheme: str) -> str:
     return str(error) or type(error).__name__
 
 
-def _document_of(status: int, text: str, writes: bool) -> Document:
+def _document_of(status: int, text: str, writes: bool, node_version: str) -> Document:
     """Return the document of a successful answer. Raises ApiRejected, _NotExecuted and _MaybeExecuted."""
     try:
         document = json.loads(text)
@@ -340,6 +354,8 @@ def _document_of(status: int, text: str, writes: bool) -> Document:
     is_fault = status < 300 or (status >= 500 and error.get("code") not in _NOT_EXECUTED_CODES)
     if status == 504 or (writes and is_fault):
         raise _MaybeExecuted(message)
+    if error.get("code") in NOT_UNDERSTOOD:
+        error["message"] = message + version_note(node_version)
     raise (NotAuthorized if status in UNAUTHORIZED else ApiRejected)(status, error)
 
 

@@ -15,17 +15,19 @@ from typing import Any
 from orderbook.book import (
     Command,
     MailboxChanged,
+    MailboxItem,
     MailboxPage,
     Rejected,
     RejectReason,
     typed,
 )
-from orderbook.book.messages.raw_events import OFFSET
+from orderbook.book.messages.raw_events import KIND, LAYOUTS, OFFSET
 from orderbook.book.state.mailboxes import typed_item
-from orderbook.client.errors import GroupError, MailboxLost, RequestRejected, Unavailable
+from orderbook.client.errors import ApiRejected, GroupError, MailboxLost, RequestRejected, Unavailable
 from orderbook.client.transport.batches import CLOSE_SECONDS, Batches
 from orderbook.client.transport.order_stream import OrderStream
 from orderbook.protocol.order_frames import BatchAnswer, ItemsReply
+from orderbook.protocol.versions import unreadable
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.client import SessionClient
 
@@ -102,14 +104,21 @@ class MailboxSession:
             finally:
                 self._reads.remove(future)
             if isinstance(reply, ItemsReply):
-                items = [typed_item(*each) for each in enumerate(reply.items, max(start, reply.first))]
-                return MailboxPage(items, reply.first, reply.next_out, index)
+                return MailboxPage(self._items_of(reply, start), reply.first, reply.next_out, index)
+            if isinstance(error, ApiRejected):
+                raise error
             if isinstance(error, RequestRejected):
                 raise MailboxLost from error
             if error is None:
                 raise Unavailable("stopped")
             await asyncio.sleep(RETRY_SECONDS)
         raise self._failure
+
+    def _items_of(self, reply: ItemsReply, start: int) -> list[MailboxItem]:
+        try:
+            return [typed_item(*each) for each in enumerate(reply.items, max(start, reply.first))]
+        except Exception as error:
+            raise GroupError(unreadable(error, self._stream.node_version)) from error
 
     def _check_contact(self, earlier_answers: int) -> None:
         """Even an idle session has answers, to its keep-alives."""
@@ -151,8 +160,10 @@ class MailboxSession:
 def _first_events(answer: BatchAnswer, commands: int) -> list[Any]:
     firsts: list[Any] = []
     for ordinal, raw in enumerate(answer.events, answer.first_ordinal):
-        if raw is not None and raw[OFFSET] == len(firsts):
+        if raw is not None and raw[OFFSET] == len(firsts) and raw[KIND] in LAYOUTS:
             firsts.append(typed(raw, (answer.log_index, ordinal)))
+    if len(firsts) != commands:
+        raise ValueError("a command has no event that this client knows")
     return firsts
 
 

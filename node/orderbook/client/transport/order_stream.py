@@ -3,6 +3,9 @@
 It doesn't repeat commands; ``SessionClient`` does. If the connection breaks, all requests without a reply fail with
 OutcomeUnknown, and the stream connects to the next node. It also leaves a node that doesn't reply in time, or that has
 only replied with Unavailable for a second.
+
+If the stream can't read a reply, a retry would get the same one. So until the next connection, all requests fail with
+ApiRejected. The session turns that error into OutcomeUnknown for the commands that it had already sent.
 """
 
 from __future__ import annotations
@@ -13,13 +16,14 @@ import re
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import cycle
 
 import aiohttp
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
-from orderbook.client.errors import UNAUTHORIZED, NotAuthorized
+from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized
 from orderbook.client.transport.http import connection_problem
-from orderbook.client.transport.websockets import HANDSHAKE_SECONDS
+from orderbook.client.transport.websockets import HANDSHAKE_SECONDS, node_version_of, subprotocol_problem
 from orderbook.protocol.order_frames import (
     SUBPROTOCOL,
     AnswerReply,
@@ -31,9 +35,11 @@ from orderbook.protocol.order_frames import (
     Reply,
     RequestKind,
     UnavailableReply,
+    UnknownReply,
     pack,
     unpack_replies,
 )
+from orderbook.protocol.versions import INCOMPATIBLE, unreadable, version_note
 from raftgroup.backoff import Backoff
 from raftgroup.network.sockets import CLOSED_TYPES, DialledSocket, write_now
 from raftgroup.network.tls import describe_tls_error, tls_failure
@@ -57,7 +63,8 @@ class OrderStream:
     """Connects in the background, and again after each disconnection. ``on_connected`` is called each time.
 
     Without a connection, requests fail with Unavailable. If all nodes reject the client's token and it can't be
-    renewed, they fail with NotAuthorized, which is also in ``refusal``, and ``on_refused`` is called.
+    renewed, they fail with NotAuthorized, which is also in ``refusal``, and ``on_refused`` is called. The same holds
+    for ApiRejected if no node supports the protocol of this client.
     """
 
     def __init__(
@@ -72,9 +79,10 @@ class OrderStream:
         self.connections = 0  # statistics
         self.answers = 0  # replies other than Unavailable
         self.address = ""  # of the connected node
+        self.node_version = ""  # of the last connected node
         self.on_connected: Callable[[], None] = lambda: None
         self.on_refused: Callable[[], None] = lambda: None
-        self.refusal: NotAuthorized | None = None
+        self.refusal: ApiRejected | None = None
         self.problems: dict[str, str] = {}  # the last one of each node, since the last answer
         self.reason = ""  # of the last Unavailable
         self.reply_seconds = REPLY_TIMEOUT_SECONDS
@@ -83,7 +91,7 @@ class OrderStream:
         self._http = http
         self._addresses = list(addresses)
         self._credentials = credentials
-        self._refused_by_node: NotAuthorized | None = None
+        self._refused_by_node: ApiRejected | None = None
         self._failed_attempts = 0  # since the last connection
         self._warning = ""  # the last one, so that it is logged once
         self._next_request = 1
@@ -159,10 +167,7 @@ class OrderStream:
 
     async def _run(self) -> None:
         backoff = Backoff(self._runtime.random)
-        turn = 0
-        while True:
-            address = self._addresses[turn % len(self._addresses)]
-            turn += 1
+        for address in cycle(self._addresses):
             try:
                 async with asyncio.timeout(HANDSHAKE_SECONDS):
                     socket = await self._http.ws_connect(
@@ -174,11 +179,14 @@ class OrderStream:
                         compress=0,
                     )
                 async with socket:
-                    backoff.reset()
-                    self.address = address
-                    self._failed_attempts = 0
-                    self.refusal = None
-                    await self._use(socket)
+                    if problem := subprotocol_problem(socket):
+                        self.problems[address], self._refused_by_node = problem, _incompatible(problem)
+                    else:
+                        backoff.reset()
+                        self.address, self.node_version = address, node_version_of(socket)
+                        self._failed_attempts = 0
+                        self.refusal = self._refused_by_node = None
+                        await self._use(socket)
             except aiohttp.WSServerHandshakeError as error:
                 self.problems[address] = f"the node rejects the order stream with status {error.status}"
                 if error.status in UNAUTHORIZED:
@@ -223,10 +231,17 @@ class OrderStream:
             while True:
                 kind, data, _ = await socket.receive()
                 if kind is _BINARY:
-                    for reply in unpack_replies(data):
-                        self._on_reply(reply)
+                    try:
+                        replies = unpack_replies(data)
+                    except ValueError as error:
+                        return self._on_unreadable(error)
+                    for reply in replies:
+                        if not isinstance(reply, UnknownReply):
+                            self._on_reply(reply)
+                        elif reply.request in self._waiting or reply.request in self._reads:
+                            return self._on_unreadable(ValueError(f"unknown kind of reply: {reply.kind}"))
                 elif kind in CLOSED_TYPES:
-                    return
+                    return None
         finally:
             self._idle = None
             for task in tasks:
@@ -254,6 +269,16 @@ class OrderStream:
             await self._queued.wait()
             self._idle = None
 
+    def _on_unreadable(self, error: Exception) -> None:
+        """Fail all requests, because the unreadable frame can contain the reply to any of them."""
+        problem = self.problems[self.address] = unreadable(error, self.node_version)
+        self.is_connected, self.refusal = False, _incompatible(problem)
+        self._fail_all(problem)
+        reads, self._reads = self._reads, {}
+        for done, _ in reads.values():
+            done(None, self.refusal)
+        self.on_refused()
+
     def _on_reply(self, reply: Reply) -> None:
         done = self._waiting.pop(reply.request, None)
         if done is None:
@@ -273,7 +298,7 @@ class OrderStream:
         elif isinstance(reply, DoneReply):
             done(None, None)
         elif isinstance(reply, RejectedReply):
-            done(None, RequestRejected(Outcome(reply.outcome), reply.detail))
+            done(None, self._rejection(reply))
         elif isinstance(reply, UnavailableReply):
             self.problems[self.address], self.reason = f"not executed ({reply.reason})", reply.reason
             if reply.reason not in GROUP_REASONS and self._unavailable_since is None:
@@ -281,6 +306,13 @@ class OrderStream:
             done(None, Unavailable(reply.reason if reply.reason in Unavailable.REASONS else "not_online"))
         else:
             done(None, OutcomeUnknown(reply.message))
+
+    def _rejection(self, reply: RejectedReply) -> RequestRejected:
+        try:
+            return RequestRejected(Outcome(reply.outcome), reply.detail)
+        except ValueError:
+            message = f"rejected with the unknown outcome {reply.outcome}{version_note(self.node_version)}"
+            return ApiRejected(422, {"code": "rejected", "message": message})
 
     def _expire(self, now: float) -> bool:
         """Fail the requests that have waited for ``reply_seconds``. Return whether there were any."""
@@ -297,3 +329,7 @@ class OrderStream:
         waiting, self._waiting = self._waiting, {}
         for done in waiting.values():
             done(None, OutcomeUnknown(why))
+
+
+def _incompatible(problem: str) -> ApiRejected:
+    return ApiRejected(426, {"code": INCOMPATIBLE, "message": problem})

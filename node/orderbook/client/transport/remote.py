@@ -16,7 +16,7 @@ from orderbook.book import Command, CommandResult, Fills, FinishedOrders, OpenOr
 from orderbook.client import routes
 from orderbook.client.backend import Consistency, Start
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.errors import ApiRejected, Unreachable
+from orderbook.client.errors import ApiRejected, OutcomeUnknown, Unreachable
 from orderbook.client.pairs import Listing
 from orderbook.client.transport.batches import Batches
 from orderbook.client.transport.feed import Feed
@@ -25,6 +25,7 @@ from orderbook.client.transport.mailboxes import MailboxSession
 from orderbook.client.transport.order_stream import OrderStream
 from orderbook.client.transport.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.versions import version_note
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.sockets import DialledSocket
 from raftgroup.sessions.client import SessionClient
@@ -123,7 +124,8 @@ class Remote:
             if error.code not in _ABSENT or isinstance(query, OpenOrders):
                 raise
             return [] if isinstance(query, _LISTS) else error.document.get("order_id"), error.document["index"]
-        found = read(answer)
+        with self.connection.reading():
+            found = read(answer)
         if isinstance(query, Orders) and answer["more"] and len(found) != query.limit:
             rest = query._replace(
                 after=(found[-1].id, found[-1].arrival), limit=query.limit and query.limit - len(found)
@@ -133,8 +135,9 @@ class Remote:
 
     async def listing(self, consistency: Consistency) -> Listing:
         answer = await self.connection.call("GET", "/v1/pairs", query={"consistency": consistency})
-        decimals = None if answer["accounts"] == "none" else answer["decimals"]
-        return Listing(routes.pairs_of(answer), decimals, answer["halted"])
+        with self.connection.reading():
+            decimals = None if answer["accounts"] == "none" else answer["decimals"]
+            return Listing(routes.pairs_of(answer), decimals, answer["halted"])
 
     async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> list[Document]:
         """Read pages: forwards from ``start_ms``, or else backwards from the end."""
@@ -176,7 +179,7 @@ class Remote:
         return secrets.token_hex(16)
 
     async def subscribe(self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None) -> Feed[Any]:
-        feed = self.open_feed(kind, pair, start, trader=trader)
+        feed = self.open_feed(kind, pair, start, trader=trader, known_only=True)
         try:
             await feed.when(self._longest_wait).subscribed()
         except BaseException as error:
@@ -206,6 +209,9 @@ class Remote:
 
     def principal(self) -> str:
         return self.settings.credentials.subject
+
+    def version_note(self) -> str:
+        return version_note(self._connection.node_version or (self._batches.node_version if self._batches else ""))
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -240,7 +246,8 @@ class Remote:
             if not error.document.get("events"):
                 raise
             answer = error.document  # the book has rejected the command
-        return [routes.result_of(answer)]
+        with self._connection.reading(OutcomeUnknown):
+            return [routes.result_of(answer)]
 
     def _http(self) -> aiohttp.ClientSession:
         if self.settings.http is not None:

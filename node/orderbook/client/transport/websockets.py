@@ -11,13 +11,26 @@ from contextlib import suppress
 import aiohttp
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
-from orderbook.client.transport.http import connection_problem
+from orderbook.client.transport.http import NOT_UNDERSTOOD, connection_problem
 from orderbook.protocol.feed_frames import MSGPACK_SUBPROTOCOL, OLDEST, FeedRequest
 from orderbook.protocol.market_data import SubscriptionRejected
+from orderbook.protocol.versions import INCOMPATIBLE, VERSION_HEADER, version_note
 
 HANDSHAKE_SECONDS = 5.0  # a suspended node, or a machine without power, doesn't reject a connection
 FINAL_STATUSES = (400, 401, 403, 404)  # a retry gets the same answer, except that a token can be renewed
 _logger = logging.getLogger("orderbook.client")
+
+
+def node_version_of(socket: aiohttp.ClientWebSocketResponse[bool]) -> str:
+    """Return the version that the node has sent in its handshake."""
+    return socket._response.headers.get(VERSION_HEADER, "")  # aiohttp has no public access to this response
+
+
+def subprotocol_problem(socket: aiohttp.ClientWebSocketResponse[bool]) -> str:
+    """Return a message if the node has not accepted the subprotocol of this client, and otherwise an empty text."""
+    if socket.protocol == MSGPACK_SUBPROTOCOL:
+        return ""
+    return f"the node does not support the subprotocol {MSGPACK_SUBPROTOCOL}{version_note(node_version_of(socket))}"
 
 
 class WebSocketConnector:
@@ -58,10 +71,15 @@ class WebSocketConnector:
                 if error.status == 401 and self._credentials.renewable:
                     self._on_token_rejected(message)
                     raise ConnectionError(message) from error
+                if code in NOT_UNDERSTOOD and error.headers is not None:
+                    message += version_note(error.headers.get(VERSION_HEADER, ""))
                 raise SubscriptionRejected(code, message) from error
             raise ConnectionError(str(error)) from error
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise ConnectionError(connection_problem(error, address) or "no answer") from error
+        if problem := subprotocol_problem(socket):
+            await socket.close()
+            raise SubscriptionRejected(INCOMPATIBLE, problem)
         return WebSocketFeedConnection(socket)
 
     def _on_token_rejected(self, message: str) -> None:
@@ -102,6 +120,7 @@ class WebSocketFeedConnection:
     """A ``FeedConnection`` over a WebSocket."""
 
     def __init__(self, socket: aiohttp.ClientWebSocketResponse[bool]) -> None:
+        self.node_version = node_version_of(socket)
         self._socket = socket
 
     async def receive(self) -> bytes | None:

@@ -24,7 +24,9 @@ from multidict import MultiMapping
 from pydantic import ValidationError
 
 from orderbook.book import OrderBook
+from orderbook.installation import program_version
 from orderbook.protocol.fields import NoParameters, Parameters
+from orderbook.protocol.versions import VERSION_HEADER
 from orderbook.server.api import openapi
 from orderbook.server.api.http.access import Access, OpenAccess, TokenAccess
 from orderbook.server.api.http.calls import Call, NodeParts, Route
@@ -109,6 +111,7 @@ def client_application(
     statistics = HttpStatistics()
     respond = outer_middleware(runtime, statistics, page_nodes)
     application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[respond])
+    application.on_response_prepare.append(_add_version)  # a WebSocket sends its head before ``respond`` gets it
     direct: dict[tuple[str, str], Handler] = {}
     application[DIRECT_ROUTES] = direct
     application[HTTP_STATISTICS] = statistics
@@ -177,6 +180,7 @@ def outer_middleware(
         except Exception as error:  # noqa: BLE001 - every error gets a response
             response = error_response(request, error)
             await asyncio.sleep(0)  # pipelined requests that fail before their turn must not occupy the event loop
+        response.headers[VERSION_HEADER] = program_version()
         if is_from_page and not response.prepared:
             response.headers.update({"Access-Control-Allow-Origin": origin, "Vary": "Origin"})
         if (status_class := response.status // 100) > 1:
@@ -187,6 +191,10 @@ def outer_middleware(
         return response
 
     return respond
+
+
+async def _add_version(_request: web.Request, response: web.StreamResponse) -> None:
+    response.headers[VERSION_HEADER] = program_version()
 
 
 async def _preflight(_request: web.Request) -> web.Response:
