@@ -13,9 +13,9 @@ from pathlib import Path
 from resource import getpagesize
 from time import process_time
 
-from orderbook.bench.engine import EntryContext, open_book
 from orderbook.book import FORM, Assets, Command, Deposit, OrderBook, References, RequestWithdrawal, SettleWithdrawal
 from raftgroup.groups.state.settings import Settings, shares
+from support.benchmarks.engine import EntryContext, open_book
 
 BATCH = 1000  # transfers
 TRADERS = 10_000

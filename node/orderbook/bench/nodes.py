@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 import asyncio
+import ssl
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from time import clock_gettime
-from typing import Any, NamedTuple, Self
+from typing import Any, NamedTuple, TypeVar
+from urllib.parse import urlsplit
 
 import aiohttp
 from prometheus_client.parser import text_string_to_metric_families
 
 from orderbook.bench.order_flow import PAIRS
 from orderbook.client.async_client import AsyncClient
+from orderbook.client.credentials import trusting
 from orderbook.protocol.responses import GroupResponse
 from orderbook.server.local_group import LocalGroup, NodeProcess, ServiceProcess
 from raftgroup.asyncio_runtime import AsyncioRuntime
 
+P = TypeVar("P", bound=asyncio.BaseProtocol)
 POLL_SECONDS = 0.02
 SCRAPE_SECONDS = 5.0
 _CPUCLOCK_SCHED = 2
@@ -96,6 +100,20 @@ async def define_pairs(client: AsyncClient) -> None:
     """Define the pairs that ``OrderFlow`` trades by default."""
     for pair in PAIRS:
         await client.define_pair(pair.pair, pair.tick, pair.lot)
+
+
+class Dialler:
+    """Opens connections to the node at a URL. Without ``ca``, TLS trusts the authorities of the system."""
+
+    def __init__(self, address: str, ca: Path | None) -> None:
+        self._url = urlsplit(address)
+        self._tls = (trusting(ca) if ca else ssl.create_default_context()) if self._url.scheme == "https" else None
+        self.host = self._url.netloc
+
+    async def connect(self, protocol: Callable[[], P]) -> P:
+        loop, url = asyncio.get_running_loop(), self._url
+        port = url.port or (443 if self._tls else 80)
+        return (await loop.create_connection(protocol, url.hostname or "", port, ssl=self._tls))[1]
 
 
 # --- metrics ----------------------------------------------------------------------------------------------------------
@@ -189,25 +207,6 @@ def parse_sample(text: str) -> NodeSample:
 
 
 # --- statistics -------------------------------------------------------------------------------------------------------
-
-
-class Trend(NamedTuple):
-    """A summary of a time series. ``per_minute`` is the slope of its linear regression."""
-
-    first: float
-    last: float
-    max: float
-    per_minute: float
-
-    @classmethod
-    def of(cls, values: Sequence[float], interval: float) -> Self:
-        """Summarize a non-empty series. ``interval`` is the time between samples, in seconds."""
-        middle = (len(values) - 1) / 2
-        mean = sum(values) / len(values)
-        variance = sum((place - middle) ** 2 for place in range(len(values)))
-        covariance = sum((place - middle) * (value - mean) for place, value in enumerate(values))
-        slope = covariance / variance / interval * 60 if variance else 0.0
-        return cls(*(round(value, 2) for value in (values[0], values[-1], max(values), slope)))
 
 
 def percentiles(seconds: list[float], wanted: tuple[float, ...]) -> dict[str, float]:

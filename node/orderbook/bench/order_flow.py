@@ -10,8 +10,7 @@ from collections.abc import Iterable, Sequence
 from random import Random
 
 from orderbook.book.messages import constants as c
-from orderbook.book.messages.commands import CancelOrder, Command, Order, PairSpec, PlaceOrder, Row
-from orderbook.book.messages.enums import Side, TimeInForce
+from orderbook.book.messages.commands import PairSpec, Row
 from orderbook.book.messages.events import Fill
 from orderbook.book.messages.raw_events import KIND, position_of
 from raftgroup.state_machine import RawEvent
@@ -104,32 +103,3 @@ class OrderFlow:
         if last[0] != number:
             self._resting[place] = last
             self._places[last[0]] = place
-
-
-class SteadyFlow(OrderFlow):
-    """Fills the book with ``resting`` orders, and then keeps that number while it trades.
-
-    After the first phase 10 % of the commands cross, as in ``OrderFlow``. The others are new orders (about 52 %) and
-    cancels (about 38 %), whichever is needed to keep the number.
-    """
-
-    def __init__(self, seed: int, resting: int) -> None:
-        super().__init__(seed)
-        self._wanted = resting
-        self._filled = False
-
-    def _command(self) -> Row:
-        self._filled = self._filled or self.resting >= self._wanted
-        if self._filled and self._random.random() < 0.10:
-            return self._crossing()
-        return self._new() if self.resting < self._wanted else self._cancel()
-
-
-def command_of(row: Row) -> Command:
-    """Return a command of ``OrderFlow`` as the object that a user would write."""
-    kind, number, *fields = row
-    if kind == c.CANCEL:
-        return CancelOrder(number, *fields)
-    pair, side, price, quantity, trader, *terms = fields
-    time_in_force = TimeInForce.IOC if c.IOC in terms else TimeInForce.GTC
-    return PlaceOrder(Order(number, pair, Side.of(side), price, quantity, trader, time_in_force=time_in_force))

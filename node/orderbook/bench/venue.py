@@ -1,4 +1,4 @@
-"""``orderbook bench venue``: the load of many independent traders, and the search for the rate that a group sustains.
+"""``orderbook bench``: the load of many independent traders, and the search for the rate that a group sustains.
 
 Commands arrive at random times (a Poisson process), whether or not earlier ones were answered. Latency counts from the
 planned time, so a stall of the group or of the load itself counts for each command that it delays.

@@ -1,4 +1,4 @@
-"""The group of ``orderbook bench venue``: with TLS, tokens, accounts and fees, and with its traders connected."""
+"""The group of ``orderbook bench``: with TLS, tokens, accounts and fees, and with its traders connected."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ import msgspec
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook.addons.gateway.keys import ApiKey, FixKey
-from orderbook.bench.http_orders import Dialler
 from orderbook.bench.nodes import (
     POLL_SECONDS,
+    Dialler,
     have_equal_states,
     measured_group,
     sample_node,
@@ -163,7 +163,7 @@ async def _prepare(admin: AsyncClient, names: list[str], resting: int) -> None:
     await admin.define_pair(PAIR, TICK, LOT, **FEES)  # type: ignore[arg-type]
     for name in names:
         for asset in PAIR.split("/"):
-            await admin.deposit(name, FUNDS, asset, reason="orderbook bench venue")
+            await admin.deposit(name, FUNDS, asset, reason="orderbook bench")
     run = token_hex(4)
 
     def order(number: int) -> PlaceOrder:

@@ -1,4 +1,4 @@
-"""The traders of ``orderbook bench venue``: each has its own connection, to a node or to a gateway.
+"""The traders of ``orderbook bench``: each has its own connection, to a node or to a gateway.
 
 55 % of a trader's commands are orders that rest, 35 % cancel its oldest order, and 10 % cross the spread. With
 ``MAX_OPEN`` orders it cancels instead of placing another one, so that the book stops growing.

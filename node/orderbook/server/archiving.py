@@ -19,7 +19,6 @@ from raftgroup.archive.target import parse_target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.state.replicated import Applied
 from raftgroup.runtime import Runtime
 from raftgroup.state_machine import ByteStateMachine
 
@@ -51,8 +50,6 @@ def start_archiver(
 ) -> Archiver | None:
     if archive.url is None or key is None:
         return None
-    if archive.hashes_file is not None:
-        _record_hashes(group, archive.hashes_file)
     retention = Retention(archive.retention_days, archive.retention_snapshots)
     options = ArchiveOptions(archive.interval, snapshot_interval=archive.snapshot_interval, retention=retention)
     read_index = None if history is None else lambda: history.read_index(group.identity.incarnation)
@@ -76,12 +73,3 @@ def _bucket(url: str, credentials: Path | None) -> Bucket:
     from raftgroup.archive.object_store import ObjectStoreBucket
 
     return ObjectStoreBucket(url, credentials)
-
-
-def _record_hashes(group: GroupMember, path: Path) -> None:
-    def record(applied: Applied) -> None:
-        assert group.state is not None  # it has just applied the entry
-        with path.open("a") as file:
-            file.write(f"{applied.log_index} {applied.now_ms} {group.state.state_hash:016x}\n")
-
-    group.on_applied.append(record)

@@ -251,8 +251,6 @@ class ArchiveSection(_Section):
     keep_bytes: Annotated[int, Field(ge=64 << 10, le=64 << 30)] | None = None
     """Size of the log that a member keeps while the store fails. By default an eighth of the memory limit, up to 1
     GiB."""
-    hashes_file: Path | None = None
-    """For tests: the node appends index, log time and state hash of each entry to this file, which is slow."""
 
     @model_validator(mode="after")
     def _is_signed(self) -> Self:

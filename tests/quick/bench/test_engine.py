@@ -1,14 +1,14 @@
-"""``orderbook bench engine`` and its order flow."""
+"""``tests/tools/benchmarks.py engine`` and its order flow."""
 
 import json
 
 from orderbook.bench.order_flow import OrderFlow
 from orderbook.book.messages.constants import CANCEL, IOC, PLACE
-from support.cli.run import run
+from support.benchmarks.run import run_benchmark
 
 
 def test_the_engine_bench_prints_the_mix_and_json() -> None:
-    result = run("bench", "engine", "--commands", "3000", "--json")
+    result = run_benchmark("engine", "--commands", "3000", "--json")
     assert result.exit_code == 0, result.output
     figures = json.loads(result.stdout.splitlines()[-1])
     assert figures["commands"] == 3000

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from orderbook.bench.http_orders import OrderPoster
+from support.benchmarks.http_orders import OrderPoster
 
 CREATED = b'HTTP/1.1 201 Created\r\nContent-Length: 12\r\n\r\n{"index": 7}'
 

@@ -1,8 +1,8 @@
-"""Samples of a node's metrics, and their trends."""
+"""Samples of a node's metrics."""
 
 from __future__ import annotations
 
-from orderbook.bench.nodes import NodeSample, Trend, parse_sample
+from orderbook.bench.nodes import NodeSample, parse_sample
 
 TEXT = """\
 # HELP process_resident_memory_bytes Resident memory size in bytes.
@@ -37,12 +37,3 @@ def test_a_sample_has_the_largest_lag_and_the_number_of_successful_snapshots() -
 def test_missing_metrics_count_as_0() -> None:
     first, *_ = TEXT.partition("# TYPE orderbook_raft_role")
     assert parse_sample(first) == NodeSample(209_715_200, 31, 0, False, 0, 0, 0, 0.0, 0.0)
-
-
-def test_the_slope_is_per_minute() -> None:
-    assert Trend.of([10.0, 12.0, 14.0, 16.0], interval=2.0) == Trend(10.0, 16.0, 16.0, 60.0)
-
-
-def test_a_series_that_returns_to_its_start_has_no_slope() -> None:
-    assert Trend.of([5.0, 9.0, 9.0, 5.0], interval=1.0) == Trend(5.0, 5.0, 9.0, 0.0)
-    assert Trend.of([5.0], interval=1.0) == Trend(5.0, 5.0, 5.0, 0.0)

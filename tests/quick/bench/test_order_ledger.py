@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
-from orderbook.bench.engine import EntryContext
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.book import DefinePair, Order, OrderBook, PairSpec, PlaceOrder, Side, TopOfBook
 from orderbook.book.messages.codec import encode_commands
+from support.benchmarks.engine import EntryContext
 
 
 def entries() -> tuple[OrderBook, dict[int, list[Any]]]:

@@ -1,4 +1,4 @@
-"""``orderbook bench venue`` counts what its traders receive, and finds the limits of a group."""
+"""``orderbook bench`` counts what its traders receive, and finds the limits of a group."""
 
 import json
 from collections.abc import Sequence
@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from orderbook.bench.venue import Period, highest_rate, search, sustainable_rate
 from orderbook.bench.venue_traders import StreamTrader, Tally
-from orderbook.cli.measure.bench_venue import plot
+from orderbook.cli.measure.bench import plot
 from support.cli.run import run
 
 

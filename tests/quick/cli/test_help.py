@@ -32,14 +32,6 @@ def test_help_has_an_example_that_calls_this_command(name: str) -> None:
     assert re.search(rf"Example: (ORDERBOOK_KEY=\S+ )?orderbook {name}", text)
 
 
-@pytest.mark.parametrize(
-    "name", ["venue", "overview", "batches", "single", "http", "feed", "engine", "failover", "soak"]
-)
-def test_each_benchmark_is_listed_and_has_an_example(name: str) -> None:
-    assert f"\n  {name} " in run("bench", "--help").output
-    assert f"Example: orderbook bench {name}" in run("bench", name, "--help").output
-
-
 @pytest.mark.parametrize("name", ADMIN)
 def test_each_administrative_command_is_listed_and_has_an_example(name: str) -> None:
     assert f"\n  {name} " in run("admin", "--help").output and name not in COMMANDS
@@ -104,10 +96,7 @@ def test_an_unknown_option_is_an_error(name: str) -> None:
         ("pairs", "--node", "ftp://x"),
         ("bench", "--directory", "no/such/directory"),
         ("bench", "no-such-workload"),
-        ("bench", "--json", "engine"),
-        ("bench", "engine", "--kills", "1"),
-        ("bench", "single", "--window", "1_0"),
-        ("bench", "feed", "--nodes", "1"),
+        ("bench", "--traders", "1_0"),
     ],
 )
 def test_invalid_arguments_have_exit_code_2(arguments: tuple[object, ...]) -> None:

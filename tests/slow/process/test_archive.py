@@ -35,6 +35,7 @@ from support.process.processes import (
     command,
     end_group,
     json_lines,
+    path_with,
     running_group,
     under_load,
 )
@@ -124,7 +125,8 @@ async def archiving(root: Path, server: str, size: int = 3, **more: str) -> Asyn
         environment = {
             **archiving_to(url, root),
             "ORDERBOOK_ARCHIVE__CREDENTIALS": str(write_credentials(root / "credentials", proxy.address)),
-            "ORDERBOOK_ARCHIVE__HASHES_FILE": str(root / "hashes"),
+            "PYTHONPATH": path_with("recording_hashes"),
+            "RECORDED_HASHES": str(root / "hashes"),
         }
         async with running_group(root / "group", size, environment=FAST | environment | more) as running:
             await archived(running.api)

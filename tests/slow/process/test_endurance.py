@@ -1,6 +1,6 @@
 """A venue with a large book runs without a rejection, a leak or a stall. Run this on an idle machine, with ``-s``.
 
-The load is that of ``orderbook bench venue``. These variables change the run:
+The load is that of ``orderbook bench``. These variables change the run:
 
     ENDURANCE_RATE      orders per second; by default half of the sustainable rate, which the test measures first
     ENDURANCE_MINUTES   by default 20. Memory is compared only from 15 minutes on, because logs and feeds fill before

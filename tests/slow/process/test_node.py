@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from orderbook.bench import failover
 from orderbook.server.local_group import NodeProcess
+from support.benchmarks import failover
 from support.process.processes import KEY, SECONDS, command, running_group, until
 
 OPTIONS = ("--auth", "none", "--peer-port", 0, "--client-port", 0, "--probe-port", 0, "--key", KEY)

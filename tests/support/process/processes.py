@@ -34,7 +34,7 @@ from support import waiting
 from support.client.json_api import ApiClient
 
 
-def _path_with(folder: str) -> str:
+def path_with(folder: str) -> str:
     """Return a PYTHONPATH on which a process finds the ``sitecustomize`` of this folder."""
     return os.pathsep.join(filter(None, [str(Path(__file__).with_name(folder)), os.getenv("PYTHONPATH")]))
 
@@ -47,10 +47,10 @@ ENVIRONMENT = {"ORDERBOOK_KEY": KEY}
 STABLE_LEADER = {
     **ENVIRONMENT,
     "ORDERBOOK_RAFT__ELECTION_TIMEOUT": "5",
-    "PYTHONPATH": _path_with("stable_leader"),
+    "PYTHONPATH": path_with("stable_leader"),
 }
-LIKE_MACOS = {**ENVIRONMENT, "PYTHONPATH": _path_with("like_macos")}
-LIKE_WINDOWS = {"PYTHONPATH": _path_with("like_windows")}
+LIKE_MACOS = {**ENVIRONMENT, "PYTHONPATH": path_with("like_macos")}
+LIKE_WINDOWS = {"PYTHONPATH": path_with("like_windows")}
 ORDERBOOK = (sys.executable, "-m", "orderbook")
 BATCH = 50
 PORTS = range(20_000, 32_000)  # below the ephemeral ports

@@ -1,330 +1,179 @@
-"""``orderbook bench``: measure the speed and stability of a group on this machine, with a command for each workload."""
+"""``orderbook bench``: its options, its table and its plot."""
 
 from __future__ import annotations
 
-import asyncio
 import json
+import sys
 import tempfile
-from collections.abc import Awaitable, Callable, Mapping
-from enum import StrEnum
-from functools import partial
+from collections.abc import Sequence
+from contextlib import AbstractAsyncContextManager, ExitStack
+from math import log10
 from pathlib import Path
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated, Any, NoReturn
 
+import msgspec
 import typer
 import uvloop
 
-from orderbook.bench import engine as engine_bench
-from orderbook.bench import failover as failover_bench
-from orderbook.bench import http_orders, throughput
-from orderbook.bench import soak as soak_bench
-from orderbook.bench import subscribers as feed_bench
-from orderbook.bench.nodes import measured_group
-from orderbook.bench.soak import Soak
-from orderbook.bench.subscribers import FeedLoad
-from orderbook.bench.throughput import Load, TypedTrader
-from orderbook.cli.framework.output import check_files, open_text_output
-from orderbook.cli.framework.program import Subcommands
-from orderbook.cli.framework.tables import show_values
-from orderbook.cli.measure.bench_venue import Directory, venue
-from orderbook.server.local_group import LocalGroup
+from orderbook.bench.venue import LATE_MS, LIMIT_MS, Load, Period, highest_rate, search, sustainable_rate
+from orderbook.bench.venue_group import FUNDS, Access, GatewayKind, Venue, local_venue, remote_venue
+from orderbook.bench.venue_traders import PAIR
+from orderbook.cli.framework.connection import EXIT_REJECTED, AsJson, Authorities, fail, parse_nodes, use_credentials
+from orderbook.cli.venue.tokens import read_signing_key
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.errors import GroupError
+from orderbook.server.local_group import NodeDied
 
-# Orders for streams are generated in advance. These rates, in orders per second, convert --seconds into their number.
-BATCH_RATE = 150_000
-CLIENT_RATE = 60_000
-SINGLE_RATE = 15_000
-ONE_AT_A_TIME_RATE = 1000
-
-Result = dict[str, Any]
-
-Seconds = Annotated[float, typer.Option(help="Approximate duration of a load.", min=0.1, max=86_400)]
-Commands = Annotated[int | None, typer.Option(help="Number of commands, instead of --seconds.", min=1)]
-Batch = Annotated[int, typer.Option(help="Commands per batch.", min=1, max=4096)]
-Clients = Annotated[int, typer.Option(help="Number of clients, each with one connection.", min=1, max=100)]
-Connections = Annotated[int, typer.Option(help="HTTP connections, each with one order in flight.", min=1, max=500)]
-Rate = Annotated[int | None, typer.Option(help="Orders per second; by default half the maximum.", min=1)]
-Size = Annotated[int, typer.Option(help="Number of nodes.", min=1, max=7)]
-Tls = Annotated[bool, typer.Option("--tls", help="Use TLS for all connections.")]
-AsJson = Annotated[bool, typer.Option("--json", help="Print JSON.")]
+Directory = Annotated[
+    Path | None,
+    typer.Option(
+        metavar="DIR", help="Directory for the group's data; should be on a real disk.", exists=True, file_okay=False
+    ),
+]
+_HEADING = "orders/s  executed   p50 ms   p99 ms  rejected (cancels)  µs of processor time for an order"
+_DECADE = 15  # columns of the plot for a factor of 10
 
 
-class At(StrEnum):
-    LEADER = "leader"
-    FOLLOWER = "follower"
-
-
-class Workload(NamedTuple):
-    """A measurement, and the variables that configure the nodes for it."""
-
-    measure: Callable[[LocalGroup], Awaitable[Result]]
-    environment: Mapping[str, str] = {}
-
-    def run(self, nodes: int, directory: Path | None, tls: bool) -> Result:
-        """Measure a new group, and delete the group afterwards."""
-        with tempfile.TemporaryDirectory(prefix="orderbook-bench-", dir=directory or Path.cwd()) as root:
-            return {**uvloop.run(self._run(nodes, Path(root), tls)), "tls": tls}
-
-    async def _run(self, nodes: int, root: Path, tls: bool) -> Result:
-        group = measured_group(root, nodes, tls=tls)
-        try:
-            await group.start({"ORDERBOOK_KEY": "bench-key", "ORDERBOOK_LOG": "json", **self.environment})
-            return await self.measure(group)
-        finally:
-            await asyncio.shield(group.stop())
-
-
-# --- commands ---------------------------------------------------------------------------------------------------------
-
-
-def overview(seconds: Seconds = 5.0, directory: Directory = None, tls: Tls = False, as_json: AsJson = False) -> None:
-    """Run batches, client, single, http and feed with typical loads.
-
-    Each load runs in a new group of three nodes, and prints one line.
-
-    Example: orderbook bench overview --json
-    """
-    workloads = {
-        "batches of 1,000, 16 in flight": _batches(1000, 16, 1, seconds),
-        "execute_many of 1,000, 16 in flight": _client(1000, 16, seconds),
-        "single orders, 1 client, 512 in flight": _single(512, 1, seconds),
-        "single orders, 64 clients, 8 in flight each": _single(8, 64, seconds),
-        "single orders, 64 clients, 1 in flight each": _single(1, 64, seconds),
-        "single orders, one at a time": _single(1, 1, seconds),
-        "HTTP, 64 connections": _http(64, seconds),
-        "HTTP, one at a time": _http(1, seconds),
-        "HTTP with 500 subscribers at a follower": _feed(500, At.FOLLOWER, 64, seconds),
-        "HTTP with 500 subscribers at the leader": _feed(500, At.LEADER, 64, seconds),
-    }
-    width = max(map(len, workloads))
-    for name, workload in workloads.items():
-        result = workload.run(3, directory, tls)
-        typer.echo(json.dumps({"workload": name, **result}) if as_json else f"{name:{width}} {_summary(result)}")
-        _check(result)
-
-
-def batches(
-    batch: Batch = 1000,
-    window: Annotated[int, typer.Option(help="Batches in flight per client.", min=1, max=1000)] = 16,
-    clients: Clients = 1,
-    seconds: Seconds = 10.0,
-    commands: Commands = None,
-    nodes: Size = 3,
+def bench(
+    rate: Annotated[
+        list[int] | None,
+        typer.Option(metavar="N", help="Orders per second, instead of the search; repeatable.", min=1, max=1_000_000),
+    ] = None,
+    seconds: Annotated[float, typer.Option(help="Duration of each rate.", min=0.1, max=3600)] = 5.0,
+    repeat: Annotated[int, typer.Option(help="Send the rates of --rate so many times.", min=1, max=10_000)] = 1,
+    traders: Annotated[int, typer.Option(help="Traders, each with a connection.", min=1, max=900)] = 200,
+    resting: Annotated[int, typer.Option(help="Further orders that stay in the book.", min=0, max=10_000_000)] = 0,
+    gateway: Annotated[GatewayKind | None, typer.Option(help="Trade through a gateway of this kind.")] = None,
+    history: Annotated[bool, typer.Option("--history", help="Run a history beside the nodes.")] = False,
     directory: Directory = None,
-    tls: Tls = False,
+    node: Annotated[str | None, typer.Option(metavar="URL,...", help="All nodes of a running group.")] = None,
+    signing_key: Annotated[Path | None, typer.Option(help="With --node: a key for the roles admin and trader.")] = None,
+    audience: Annotated[str, typer.Option(help="With --node: the nodes' setting auth.audience.")] = "orderbook",
+    ca: Authorities = None,
+    yes: Annotated[bool, typer.Option("--yes", help="With --node: don't ask before changing the group.")] = False,
     as_json: AsJson = False,
 ) -> None:
-    """Send batches of orders on WebSockets.
+    """Find the rate that a group sustains under the load of a real venue.
 
-    Example: orderbook bench batches --commands 1000000 --json
-    """
-    _report(_batches(batch, window, clients, seconds, commands).run(nodes, directory, tls), as_json)
+    Each trader has a token, an account and a TLS connection to one of three nodes. It sends single orders as JSON, at
+    random times, without waiting for answers. A rate is sustainable if 99 % of the orders are answered within 50 ms,
+    and none is rejected or fails. The search takes about a minute.
 
+    Several --rate follow each other without a pause, which shows an overload and the recovery from it. With --node,
+    the load goes to a running group, where it leaves a pair, accounts and trades. Otherwise this starts a new group on
+    this machine, and deletes it at the end.
 
-def client(
-    batch: Annotated[int, typer.Option(help="Commands per call.", min=1, max=4096)] = 1000,
-    window: Annotated[int, typer.Option(help="Calls in flight.", min=1, max=64)] = 16,
-    seconds: Seconds = 10.0,
-    commands: Commands = None,
-    nodes: Size = 3,
-    directory: Directory = None,
-    tls: Tls = False,
-    as_json: AsJson = False,
-) -> None:
-    """Send orders with execute_many of the Python client.
-
-    Unlike batches, this includes the encoding of commands from objects, and a typed result for each.
-
-    Example: orderbook bench client --batch 100
-    """
-    _report(_client(batch, window, seconds, commands).run(nodes, directory, tls), as_json)
-
-
-def single(
-    window: Annotated[int, typer.Option(help="Orders in flight per client.", min=1, max=1000)] = 1,
-    clients: Clients = 1,
-    seconds: Seconds = 10.0,
-    commands: Commands = None,
-    nodes: Size = 3,
-    directory: Directory = None,
-    tls: Tls = False,
-    as_json: AsJson = False,
-) -> None:
-    """Send single orders on WebSockets.
-
-    Example: orderbook bench single --clients 64 --window 8
-    """
-    _report(_single(window, clients, seconds, commands).run(nodes, directory, tls), as_json)
-
-
-def http(
-    connections: Connections = 64,
-    seconds: Seconds = 10.0,
-    nodes: Size = 3,
-    directory: Directory = None,
-    tls: Tls = False,
-    as_json: AsJson = False,
-) -> None:
-    """Send single orders with POST /v1/orders.
-
-    Example: orderbook bench http --connections 1
-    """
-    _report(_http(connections, seconds).run(nodes, directory, tls), as_json)
-
-
-def feed(
-    subscribers: Annotated[int, typer.Option(help="Number of subscribers.", min=1, max=10_000)] = 500,
-    at: Annotated[At, typer.Option(help="The node that serves the subscribers.")] = At.FOLLOWER,
-    connections: Connections = 64,
-    seconds: Seconds = 10.0,
-    nodes: Size = 3,
-    directory: Directory = None,
-    tls: Tls = False,
-    as_json: AsJson = False,
-) -> None:
-    """Measure how late many subscribers get events, and how much they slow down orders.
-
-    Orders are sent by HTTP as fast as they are answered, first without and then with the subscribers. The delay is that
-    of the slowest of four sampled subscribers.
-
-    Example: orderbook bench feed --subscribers 500 --at leader
-    """
-    if at is At.FOLLOWER and nodes == 1:
-        raise typer.BadParameter("a group of one node has no follower; use --at leader")
-    _report(_feed(subscribers, at, connections, seconds).run(nodes, directory, tls), as_json)
-
-
-def engine(
-    commands: Annotated[int, typer.Option(help="Number of commands.", min=1)] = 1_000_000,
-    batch: Batch = 1000,
-    accounts: Annotated[bool, typer.Option("--accounts", help="Hold funds, settle fills and charge fees.")] = False,
-    as_json: AsJson = False,
-) -> None:
-    """Measure only the matching engine, on one core.
-
-    Example: orderbook bench engine --json
-    """
-    _print(engine_bench.measure(commands, batch, accounts), as_json)
-
-
-def failover(
-    kills: Annotated[int, typer.Option(help="Number of kills.", min=1, max=1000)] = 20,
-    rate: Rate = None,
-    batch: Batch = 500,
-    nodes: Size = 3,
-    directory: Directory = None,
-    tls: Tls = False,
-    as_json: AsJson = False,
-) -> None:
-    """Kill the leader repeatedly, and measure how long orders wait.
-
-    Smaller batches give a more precise time.
-
-    Example: orderbook bench failover --kills 100
-    """
-    workload = Workload(partial(failover_bench.measure, kills=kills, batch=batch, rate=rate))
-    _report(workload.run(nodes, directory, tls), as_json)
-
-
-def soak(
-    seconds: Seconds = 10.0,
-    resting: Annotated[int, typer.Option(help="Orders in the book.", min=1, max=10_000_000)] = 1_000_000,
-    snapshot_every: Annotated[int, typer.Option(help="Log entries between snapshots.", min=10)] = 5_000,
-    samples: Annotated[Path, typer.Option(help="File for one sample per second.")] = Path("soak.jsonl"),
-    rate: Rate = None,
-    batch: Batch = 1000,
-    nodes: Size = 3,
-    directory: Directory = None,
-    tls: Tls = False,
-    as_json: AsJson = False,
-) -> None:
-    """Trade a full book, and watch memory, lag and stalls.
-
-    To check a group that is already running, use orderbook load-test.
-
-    Example: orderbook bench soak --seconds 1200 --json
-    """
-    check_files({}, {"--samples": samples})
-    with open_text_output(samples) as file:
-        measure = partial(soak_bench.measure, soak=Soak(seconds, resting, batch, file, rate))
-        result = Workload(measure, {"ORDERBOOK_RAFT__SNAPSHOT_EVERY": str(snapshot_every)}).run(nodes, directory, tls)
-    _report(result, as_json)
-
-
-bench = Subcommands(
-    """Measure the throughput, latency, failover or stability of a new group.
-
-    The nodes of the group are separate processes on this machine, and write every order to disk. All data is deleted at
-    the end. Without a command, this runs venue, which takes about a minute.
-
-    Exit codes: 0 done, 1 an order failed, was lost or was duplicated, or the states of the nodes differ, 2 invalid
-    arguments.
+    Exit codes: 0 done, 1 an order failed or the states of the nodes differ, 2 invalid arguments.
 
     Example: orderbook bench
 
-    Example: orderbook bench single --window 512 --json
-    """,
-    (venue, overview, batches, client, single, http, feed, engine, failover, soak),
-)
+    Example: orderbook bench --rate 20000 --rate 1000 --json
+    """
+    if (node is None) != (signing_key is None):
+        raise typer.BadParameter("--node and --signing-key must be set together")
+    if node is not None and (gateway or history or directory):
+        raise typer.BadParameter("--gateway, --history and --directory are for a new group, and exclude --node")
+    if repeat > 1 and not rate:
+        raise typer.BadParameter("--repeat needs --rate")
+    with ExitStack() as cleanup:
+        if node is not None and signing_key is not None:
+            opening = remote_venue(_access(node, signing_key, ca, audience, traders, yes), traders, resting)
+        else:
+            temporary = tempfile.TemporaryDirectory(prefix="orderbook-bench-", dir=directory or Path.cwd())
+            root = Path(cleanup.enter_context(temporary)).resolve()
+            opening = local_venue(root, traders, resting, gateway=gateway, history=history)
+        try:
+            periods, is_equal = uvloop.run(_measure(opening, (rate or []) * repeat, seconds, as_json))
+        except GroupError as error:
+            fail(error, as_json=as_json)
+        except (OSError, NodeDied) as error:
+            _exit(str(error) or "a node did not answer in time")
+    _report(periods, is_equal, as_json)
 
 
-# --- workloads --------------------------------------------------------------------------------------------------------
+def _access(nodes: str, signing_key: Path, ca: Path | None, audience: str, traders: int, yes: bool) -> Access:
+    key = read_signing_key(signing_key)
+    try:
+        use_credentials(ClientCredentials(ca=ca))
+        access = Access(parse_nodes(nodes, mints_tokens=True), key, ca, audience)
+        for role in ("admin", "trader"):
+            access.token("bench", role)
+    except ValueError as error:
+        raise typer.BadParameter(str(error)) from error
+    changes = (
+        f"This defines the pair {PAIR}, deposits {int(FUNDS):,} of its two assets for each of the traders bench-0 to "
+        f"bench-{traders - 1}, and lets them trade. The pair, the accounts and the trades stay in the group, its "
+        "history and its archive. The load delays other clients, and can overload the group."
+    )
+    typer.echo(changes, err=True)
+    if not yes and not (sys.stdin.isatty() and typer.confirm("Continue?", err=True)):
+        raise typer.BadParameter("nothing was changed; confirm with --yes")
+    return access
 
 
-def _batches(batch: int, window: int, clients: int, seconds: float, commands: int | None = None) -> Workload:
-    load = Load(commands or int(seconds * BATCH_RATE), batch, window, clients)
-    return Workload(partial(throughput.measure, load=load))
+async def _measure(
+    opening: AbstractAsyncContextManager[Venue], rates: list[int], seconds: float, as_json: bool
+) -> tuple[list[Period], bool | None]:
+    def show(period: Period) -> None:
+        typer.echo(msgspec.json.encode(period).decode() if as_json else _row(period))
+
+    async with opening as opened:
+        if not as_json:
+            typer.echo(_HEADING)
+        load = Load(opened, seconds, show)
+        await load.warm_up()
+        return await (load.run(rates) if rates else search(load.run)), await opened.has_equal_states()
 
 
-def _client(batch: int, window: int, seconds: float, commands: int | None = None) -> Workload:
-    load = Load(commands or int(seconds * CLIENT_RATE), batch, window, clients=1)
-    return Workload(partial(throughput.measure, load=load, kind=TypedTrader))
-
-
-def _single(window: int, clients: int, seconds: float, commands: int | None = None) -> Workload:
-    rate = min(ONE_AT_A_TIME_RATE * window * clients, SINGLE_RATE)
-    return Workload(partial(throughput.measure, load=Load(commands or int(seconds * rate), 1, window, clients)))
-
-
-def _http(connections: int, seconds: float) -> Workload:
-    return Workload(partial(http_orders.measure, connections=connections, seconds=seconds))
-
-
-def _feed(subscribers: int, at: At, connections: int, seconds: float) -> Workload:
-    load = FeedLoad(subscribers, at is At.LEADER, connections, seconds)
-    return Workload(partial(feed_bench.measure, load=load), load.environment())
-
-
-# --- results ----------------------------------------------------------------------------------------------------------
-
-
-def _summary(result: Result) -> str:
-    rate, latency = result["orders_per_second"], result["latency_ms"]
-    line = f"{rate:9,} orders/s  p50 {latency['p50']:6.2f} ms  p99 {latency['p99']:6.2f} ms"
-    if "delay_ms" not in result:
-        cpu = result["cpu_us_per_order"]
-        return f"{line}  leader {cpu['leader']:.1f} µs/order" if cpu else line
-    share = 100 * rate / max(1, result["orders_per_second_without_subscribers"])
-    delay = f"events {result['delay_ms']['p99']:.0f} ms late (p99)" if result["delay_ms"] else "no events"
-    return f"{line}  {share:.0f} % of the rate without them, {delay}, {result['disconnected']} disconnected"
-
-
-def _report(result: Result, as_json: bool) -> None:
-    _print(result, as_json)
-    _check(result)
-
-
-def _check(result: Result) -> None:
-    """Exit with code 1 if the group has made an error. Only some workloads follow each order."""
-    problems = [f"{name}: {result[name]}" for name in ("lost", "duplicated", "outcome_unknown") if result.get(name)]
-    if not (result["state_hash_equal"] and result.get("book_equal", True)):
-        problems.append("the states of the nodes differ")
-    if problems:
-        typer.echo(f"Error: {'; '.join(problems)}", err=True)
-        raise typer.Exit(1)
-
-
-def _print(result: Result, as_json: bool) -> None:
+def _report(periods: Sequence[Period], is_equal: bool | None, as_json: bool) -> None:
+    sustainable, highest = sustainable_rate(periods), highest_rate(periods)
     if as_json:
-        typer.echo(json.dumps(result))
+        typer.echo(json.dumps({"sustainable_rate": sustainable, "highest_rate": highest, "state_hash_equal": is_equal}))
     else:
-        show_values(result)
+        typer.echo("\n".join(["", *plot(periods), ""]))
+        typer.echo(f"sustainable: {sustainable:,} orders/s (p99 below {LIMIT_MS} ms); highest: {highest:,} orders/s")
+    if is_equal is False:
+        _exit("the states of the nodes differ")
+    if failed := [period for period in periods if period.failures]:
+        _exit(f"{sum(period.failures for period in failed):,} orders failed; the first: {failed[0].first_failure}")
+
+
+def _row(period: Period) -> str:
+    latency = "".join(
+        f"{period.latency_ms[name]:9.1f}" if period.latency_ms else f"{'-':>9}" for name in ("p50", "p99")
+    )
+    costs: dict[str, Any] = period.cpu_us_per_order or {}
+    notes = [
+        f"{name.replace('client', 'load')} {max(cost) if isinstance(cost, list) else cost:.0f}"
+        for name, cost in costs.items()
+    ]
+    if period.normal_after_seconds and period.normal_after_seconds >= 0.1:
+        notes.append(f"normal after {period.normal_after_seconds:.1f} s")
+    if period.load_late_ms > LATE_MS:
+        notes.append(f"the load itself was {period.load_late_ms:.0f} ms late")
+    if period.failures:
+        notes.append(f"{period.failures:,} failed")
+    rejected = f"{period.rejected:.1%} ({period.rejected_cancels:.1%})"
+    return f"{period.rate:8,}{period.orders_per_second:10,}{latency}{rejected:>20}  {', '.join(notes)}"
+
+
+def plot(periods: Sequence[Period]) -> list[str]:
+    """Return a bar for each rate, on a logarithmic scale from 1 ms to 10 s. Of repeats, the slowest counts."""
+
+    def column(milliseconds: float) -> int:
+        return round(min(max(log10(milliseconds), 0), 4) * _DECADE)
+
+    measured = [
+        (period.rate, period.latency_ms["p99"], period.latency_ms["p50"]) for period in periods if period.latency_ms
+    ]
+    axis = "".join(f"{label:{_DECADE}}" for label in ("1 ms", "10 ms", "100 ms", "1 s", "10 s"))
+    lines = [f"{'orders/s':8}  {axis.rstrip()}"]
+    for rate, (p99, p50) in {rate: latencies for rate, *latencies in sorted(measured)}.items():
+        bar = f"{'#' * (column(p50) + 1):=<{column(p99) + 1}}".ljust(column(LIMIT_MS))
+        lines.append(f"{rate:8,}  {bar[: column(LIMIT_MS)]}|{bar[column(LIMIT_MS) + 1 :]}")
+    return [*lines, f"{'':8}  # p50, = p99, | {LIMIT_MS} ms"]
+
+
+def _exit(problem: str) -> NoReturn:
+    typer.echo(f"Error: {problem}", err=True)
+    raise typer.Exit(EXIT_REJECTED)

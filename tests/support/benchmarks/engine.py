@@ -1,4 +1,4 @@
-"""``orderbook bench engine``: measure the matching engine alone.
+"""``tests/tools/benchmarks.py engine``: measure the matching engine alone.
 
 ``OrderBook.apply`` processes encoded batches. The time includes reading and validating the commands, the state hash,
 and writing the events as bytes. As on a follower without subscribers, the events are not decoded.

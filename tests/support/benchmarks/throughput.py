@@ -1,4 +1,4 @@
-"""``orderbook bench batches``, ``single`` and ``client``: send orders through a group as fast as it answers.
+"""``tests/tools/benchmarks.py batches``, ``single`` and ``client``: send orders through a group as fast as it answers.
 
 The group consists of real processes with durable logs, and the clients run on the same machine. Each client keeps a
 fixed number of batches in flight. The time runs from the encoding of the first batch until all nodes have applied
@@ -12,7 +12,6 @@ import gc
 from time import perf_counter, process_time
 from typing import Any, NamedTuple
 
-from orderbook.bench.engine import EntryContext, open_book
 from orderbook.bench.nodes import (
     NodeTimes,
     client_of,
@@ -22,13 +21,16 @@ from orderbook.bench.nodes import (
     percentiles,
     until_applied,
 )
-from orderbook.bench.order_flow import MIX, OrderFlow, command_of
+from orderbook.bench.order_flow import MIX, OrderFlow
+from orderbook.book.messages import constants as c
 from orderbook.book.messages.codec import pack
-from orderbook.book.messages.commands import Row
+from orderbook.book.messages.commands import CancelOrder, Command, Order, PlaceOrder, Row
+from orderbook.book.messages.enums import Side, TimeInForce
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.order_frames import BatchAnswer
 from orderbook.server.local_group import LocalGroup
 from raftgroup.sessions.errors import GroupError
+from support.benchmarks.engine import EntryContext, open_book
 
 _APPLIED_POLL_SECONDS = 0.002  # part of the measured time
 
@@ -153,3 +155,13 @@ def prepared_batches(seed: int, flows: int, count: int, batch: int) -> list[list
         flow.follow(book.apply(context, pack(rows), batch))
         batches.append(rows)
     return batches
+
+
+def command_of(row: Row) -> Command:
+    """Return a command of ``OrderFlow`` as the object that a user would write."""
+    kind, number, *fields = row
+    if kind == c.CANCEL:
+        return CancelOrder(number, *fields)
+    pair, side, price, quantity, trader, *terms = fields
+    time_in_force = TimeInForce.IOC if c.IOC in terms else TimeInForce.GTC
+    return PlaceOrder(Order(number, pair, Side.of(side), price, quantity, trader, time_in_force=time_in_force))

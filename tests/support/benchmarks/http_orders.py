@@ -1,4 +1,4 @@
-"""``orderbook bench http``: post single orders to the leader, one at a time on each keep-alive connection.
+"""``tests/tools/benchmarks.py http``: post single orders to the leader, one at a time on each keep-alive connection.
 
 This measures the HTTP API itself. The sender shares the machine with the nodes, so it must need far less processor time
 than they do. It therefore uses neither ``AsyncClient`` nor an HTTP library: it writes requests that were encoded
@@ -10,19 +10,18 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-import ssl
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from itertools import cycle
 from pathlib import Path
 from random import Random
 from time import perf_counter, process_time
-from typing import Any, NamedTuple, TypeVar, cast
-from urllib.parse import urlsplit
+from typing import Any, NamedTuple, cast
 
 import uvloop
 
 from orderbook.bench.nodes import (
+    Dialler,
     NodeTimes,
     client_of,
     define_pairs,
@@ -33,15 +32,13 @@ from orderbook.bench.nodes import (
     urls_of,
 )
 from orderbook.bench.order_flow import PAIRS
-from orderbook.client.credentials import trusting
 from orderbook.server.local_group import LocalGroup
+from support.paths import ROOT
 
 MIX = "limit orders, 11 % of them at or across the middle price; 1 pair, 1,000 traders"
 DISTINCT_ORDERS = 10_000  # they are sent repeatedly; the group assigns the ids
 _MIDDLE = 100_000
 _CONTENT_LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)", re.IGNORECASE)
-
-P = TypeVar("P", bound=asyncio.BaseProtocol)
 
 
 class Posted(NamedTuple):
@@ -51,20 +48,6 @@ class Posted(NamedTuple):
     orders_per_second: int
     latency_ms: dict[str, float]
     cpu_seconds: float
-
-
-class Dialler:
-    """Opens connections to the node at a URL. Without ``ca``, TLS trusts the authorities of the system."""
-
-    def __init__(self, address: str, ca: Path | None) -> None:
-        self._url = urlsplit(address)
-        self._tls = (trusting(ca) if ca else ssl.create_default_context()) if self._url.scheme == "https" else None
-        self.host = self._url.netloc
-
-    async def connect(self, protocol: Callable[[], P]) -> P:
-        loop, url = asyncio.get_running_loop(), self._url
-        port = url.port or (443 if self._tls else 80)
-        return (await loop.create_connection(protocol, url.hostname or "", port, ssl=self._tls))[1]
 
 
 class OrderPoster(asyncio.Protocol):
@@ -148,9 +131,11 @@ async def post_orders(dialler: Dialler, connections: int, seconds: float) -> Pos
 
 async def post_orders_in_child(address: str, ca: Path | None, connections: int, seconds: float) -> Posted:
     """Run ``post_orders`` in another process, so that the work of this one does not delay the orders."""
-    arguments = (address, str(ca or ""), str(connections), str(seconds))
+    arguments = (address, str(ca.resolve() if ca else ""), str(connections), str(seconds))
     pipe = asyncio.subprocess.PIPE
-    child = await asyncio.create_subprocess_exec(sys.executable, "-m", __name__, *arguments, stdout=pipe, stderr=pipe)
+    child = await asyncio.create_subprocess_exec(
+        sys.executable, "-m", __name__, *arguments, stdout=pipe, stderr=pipe, cwd=ROOT / "tests"
+    )
     output, errors = await child.communicate()
     if child.returncode:
         raise RuntimeError(f"the process that posts orders failed: {errors.decode(errors='replace')}")

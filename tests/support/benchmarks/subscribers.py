@@ -1,4 +1,4 @@
-"""``orderbook bench feed``: measure how late many subscribers get events, and how much they slow down orders.
+"""``tests/tools/benchmarks.py feed``: measure how late many subscribers get events, and how much they slow down orders.
 
 The load of ``http_orders`` runs twice: first alone, then with subscribers that read all events at one node, as msgpack.
 The delay of an event is its arrival minus the log time of its entry; all processes use the clock of this machine.
@@ -19,7 +19,6 @@ from typing import Any, NamedTuple, cast
 
 import aiohttp
 
-from orderbook.bench.http_orders import MIX, Dialler, post_orders_in_child
 from orderbook.bench.nodes import (
     client_of,
     define_pairs,
@@ -32,6 +31,7 @@ from orderbook.bench.nodes import (
 from orderbook.protocol.feed_frames import MSGPACK_SUBPROTOCOL, FeedFrameKind, unpack_feed_frame
 from orderbook.server.local_group import LocalGroup
 from raftgroup.network.http_server import room_for_connections
+from support.benchmarks.http_orders import MIX, Dialler, post_orders_in_child
 
 PROBES = 4
 LINGER_SECONDS = 0.5  # the sinks stay for so long after the last order, while its events are sent

@@ -1,4 +1,4 @@
-"""``orderbook bench failover``: kill the leader repeatedly under load, and measure how long orders wait.
+"""``tests/tools/benchmarks.py failover``: kill the leader repeatedly under load, and measure how long orders wait.
 
 In each round a client sends batches to the leader at a constant rate. The leader is killed with SIGKILL. The measured
 time ends with the first answer to a batch that was sent after the kill. The node is then started again, and the next
@@ -27,12 +27,12 @@ from orderbook.bench.nodes import (
 from orderbook.bench.order_flow import MIX, PAIRS, OrderFlow
 from orderbook.bench.order_ledger import OrderLedger
 from orderbook.bench.paced_load import EventReader, PacedTrader
-from orderbook.bench.throughput import Trader, prepared_batches
 from orderbook.book import Side, TopOfBook
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.order_frames import BatchAnswer
 from orderbook.server.local_group import LocalGroup, NodeProcess
 from raftgroup.sessions.errors import GroupError
+from support.benchmarks.throughput import Trader, prepared_batches
 
 BEFORE_KILL_SECONDS = (0.5, 1.5)  # range of the random time under load before each kill
 AFTER_ANSWER_SECONDS = 0.5  # of load
