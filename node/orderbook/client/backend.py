@@ -1,4 +1,23 @@
-"""What is below the methods of a client: a backend in ticks and lots, and the listing that converts them."""
+"""Connect the methods of a client, which use decimals, to a backend, which counts in ticks, lots and units.
+
+The backend is a group (``transport.remote``) or a book in this process (``orderbook.exchange``). To convert numbers,
+the client caches the *listing*: the pairs with their *steps* (tick and lot), and the assets with their decimals.
+
+For example, ETH/USDC has a tick of 0.01 and a lot of 0.001. Then ``place("bid", "ETH/USDC", "2", "3005.00")`` does this:
+
+1. It takes the command lock, so that later commands can't overtake it while it waits in step 2.
+2. It looks up the pair, and reads the listing if the pair is not cached yet.
+3. It submits an order of 2,000 lots at 300,500 ticks, and releases the lock. It waits for the answer without the lock,
+   so that many orders can be in flight.
+4. It converts the events of the answer to decimals. If they are a rejection, it raises CommandRejected.
+
+The cached listing can be outdated in two ways:
+
+- A pair or an asset is new. The client reads the listing again whenever it meets a name that it doesn't have.
+- A pair that has never traded was defined again with other steps. So the client reads the listing again before it
+  converts an answer about such a pair. An order needs no such read: it carries the revision of its pair, and the book
+  rejects an outdated revision.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +56,10 @@ class Backend(Protocol):
     """A group, or a book in this process. All numbers are ticks, lots and units."""
 
     def submit(self, commands: Sequence[Command], key: str | None) -> Awaitable[list[CommandResult[int]]]:
-        """Execute commands. Those without a key are executed in the order of the calls. A key needs a single one."""
+        """Execute commands, and return the result of each.
+
+        Commands without an idempotency key are executed in the order of the calls. With a key, pass only one command.
+        """
         ...
 
     async def settle(self) -> None:
@@ -68,7 +90,9 @@ class Backend(Protocol):
 
     def principal(self) -> str: ...
 
-    def version_note(self) -> str: ...
+    def version_note(self) -> str:
+        """Return the end of an error message that names the versions of the client and the node, if they differ."""
+        ...
 
     async def sleep(self, seconds: float) -> None: ...
 
@@ -78,29 +102,30 @@ class Backend(Protocol):
 class _Turn:
     """A fair lock, so that commands keep their order while one of them waits for a read or for its answer.
 
-    If that one finds the group unavailable, those behind it fail too. Otherwise each would use up the patience again.
+    If the holder of the lock finds the group unavailable, the commands that already wait for the lock fail too.
+    Otherwise each of them would wait for a whole timeout, one after the other.
     """
 
     def __init__(self) -> None:
         self._lock = asyncio.Lock()
         self._outages = 0
-        self._problem = ""  # of the last outage
+        self._last_problem = ""
 
     async def __aenter__(self) -> None:
-        known = self._outages
+        outages_before = self._outages
         await self._lock.acquire()
-        if self._outages != known:
+        if self._outages != outages_before:
             self._lock.release()
-            raise Unreachable({"not sent, because an earlier call has failed": self._problem}, "")
+            raise Unreachable({"not sent, because an earlier call has failed": self._last_problem}, "")
 
     async def __aexit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         if isinstance(error, Unavailable | OutcomeUnknown):
-            self._outages, self._problem = self._outages + 1, str(error)
+            self._outages, self._last_problem = self._outages + 1, str(error)
         self._lock.release()
 
 
 class Converting:
-    """Calls a backend, and converts its answers to decimals. It reads the pairs again when it meets an unknown one."""
+    """The base of all clients. It sends commands and queries to a backend, and converts the answers to decimals."""
 
     def __init__(self, backend: Backend, trader: str) -> None:
         self._trader = trader
@@ -121,9 +146,11 @@ class Converting:
     async def _run(
         self, command: Command | Callable[[], Awaitable[Command]], key: str | None, pair: str = ""
     ) -> Result:
-        """Execute a command, or the one that a function creates in its turn. Raises CommandRejected.
+        """Submit a command in the order of the calls, and return its result in decimals. Raises CommandRejected.
 
-        If the numbers of a new order don't fit the known steps of its ``pair``, this tries the present ones.
+        If the command needs the listing, pass a function that creates it. The function runs with the command lock.
+        It raises ValueError if a number is not a multiple of its step. The cached steps of ``pair`` may be the cause,
+        so this method then reads the listing and calls the function once more.
         """
         async with self._turn:
             try:
@@ -137,9 +164,12 @@ class Converting:
         return await self._converted(created, (await results)[0])
 
     async def _run_alone(self, command: Command, advice: str = "") -> Result:
-        """Execute a command after all earlier ones. The caller must have the turn.
+        """Execute an administrative command or a transfer. The caller must hold the command lock.
 
-        With a new key it needs no session, so it also works while the group admits no further one.
+        The command gets a new idempotency key. So it needs no session, and also works while the group has no capacity
+        for further sessions. A command with a key could overtake those of the session, so this waits for them first.
+
+        The user never sees the key. ``advice`` replaces it in an OutcomeUnknown, and says how to retry safely.
         """
         await self._backend.settle()
         key = secrets.token_hex(16)
@@ -150,6 +180,7 @@ class Converting:
         return await self._converted(command, result)
 
     async def _converted(self, command: Command, result: Any) -> Result:
+        """Convert the events of a result to decimals, and return the result. Raises CommandRejected."""
         for event in result.events:
             if type(event) is PairDefined or not self._listing.convert(event):
                 await self._convert_after_change(event)
@@ -180,16 +211,22 @@ class Converting:
                     return
 
     async def _convert_after_change(self, event: Any) -> None:
-        """A failed read must not report an executed command as unavailable."""
+        """Convert an event that needs a new listing.
+
+        If the listing can't be read, this raises OutcomeUnknown. Unavailable would tell the caller to send a command
+        again that was already executed.
+        """
         try:
             await self._in_decimals(event)
         except GroupError as error:
             raise OutcomeUnknown(f"the command was executed, but its pair could not be read: {error}") from error
 
     async def _ask(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
+        """Return the unconverted answer to a query, and the log index of the answer."""
         return await self._backend.query(query, _checked(consistency))
 
     async def _rows(self, query: Any, consistency: Consistency) -> list[Any]:
+        """Return the orders or fills that answer a query, in decimals."""
         rows, _ = await self._ask(query, consistency)
         return await self._all_in_decimals(rows, consistency)
 
@@ -198,16 +235,18 @@ class Converting:
         return [await self._in_decimals(row) for row in rows]
 
     async def _check_steps(self, pairs: Iterable[str], consistency: Consistency) -> None:
-        """Read the listing again if one of the pairs may have been defined again. Orders rely on their revision."""
+        """Read the listing again if one of the pairs has not traded yet, because its steps can still change."""
         if any(map(self._listing.may_be_outdated, pairs)):
             await self.pairs(consistency=consistency)
 
     async def _streamed(self, event: Any) -> Any:
+        """Convert an item of the feed of fills, which has no event that announces new steps."""
         if type(event) is Fill:
             await self._check_steps([event.pair], "weak")
         return await self._in_decimals(event)
 
     async def _in_decimals(self, record: Any) -> Any:
+        """Convert an event, an order or a balance in place, and return it. Read the listing first if necessary."""
         if type(record) is PairDefined and self._listing.has_other_steps(record):
             await self.pairs()
         if not self._listing.convert(record) and not await self._reload_until(lambda: self._listing.convert(record)):
@@ -215,7 +254,10 @@ class Converting:
         return record
 
     async def _reload_until(self, is_listed: Callable[[], bool]) -> bool:
-        """Read the listing again for a name that is new to this client. A node that lags may not know it either."""
+        """Read the listing again for a name that is new to this client, and return whether it is listed now.
+
+        A weak read is fast, but a node that lags may not have the name either. A strong read then decides.
+        """
         await self.pairs(consistency="weak")
         if is_listed():
             return True
@@ -223,29 +265,36 @@ class Converting:
         return is_listed()
 
     async def _pair(self, name: str) -> Pair:
-        """Return a pair whose limits may be outdated. For its steps, see ``_check_steps``."""
+        """Return a cached pair, whose limits and steps may be outdated. Raises ValueError for an unknown name."""
         if name not in self._listing.pairs and not await self._reload_until(lambda: name in self._listing.pairs):
             raise ValueError(f"unknown pair {name}; the group has: {', '.join(self._listing.pairs) or 'none'}")
         return self._listing.pairs[name]
 
     async def _present_pair(self, name: str, consistency: Consistency) -> Pair:
+        """Return a pair with its present steps. Its limits may be outdated."""
         await self._check_steps([name], consistency)
         return await self._pair(name)
 
     async def _known(self, pair: str | None) -> str | None:
+        """Check the optional argument ``pair`` of a method, and return it. Raises ValueError for an unknown name."""
         return None if pair is None else (await self._pair(pair)).name
 
     async def _asset(self, name: str) -> Step:
+        """Return the smallest unit of an asset. Raises ValueError for an unknown name."""
         if name not in self._listing.assets and not await self._reload_until(lambda: name in self._listing.assets):
             known = ", ".join(self._listing.assets) or "none; it needs --accounts spot, or Exchange(accounts=True)"
             raise ValueError(f"unknown asset {name}; the group has: {known}")
         return self._listing.assets[name]
 
     async def _pair_of(self, id: int | str, trader: str, pair: str | None) -> Pair:
-        """Return the pair of an order, which is ``pair`` if the group has dropped the order."""
+        """Return the pair of an order, whose steps are needed to convert the numbers of an amend or a cancel.
+
+        If the group doesn't have the order, this returns the pair that the caller has named. Without such a name, it
+        raises the same CommandRejected as the book would.
+        """
         await self._backend.settle()  # the order may be in flight
         order, index = await self._ask(FindOrder(id, trader or self._trader), "strong")
-        if order is None or isinstance(order, int):
+        if order is None or isinstance(order, int):  # an int is the id of an order that is no longer kept
             if pair is not None:
                 return await self._present_pair(pair, "strong")
             number, reason = id if isinstance(id, int) else 0, RejectReason.UNKNOWN_ORDER

@@ -1,4 +1,4 @@
-"""The methods of a client that open and close accounts, and list the traders and open orders of the whole venue."""
+"""The methods of a client that open and close accounts, suspend traders, and list traders and open orders."""
 
 from __future__ import annotations
 
@@ -9,15 +9,19 @@ from orderbook.book import (
     AccountClosed,
     AccountOpened,
     CloseAccount,
+    FindSuspension,
     HasAccount,
     OpenAccount,
     OpenOrders,
     OrderState,
+    Reinstate,
+    Suspend,
+    Suspension,
     Traders,
 )
 from orderbook.book.reads.lists import MAX_PAGE
 from orderbook.book.reads.queries import checked_limit
-from orderbook.client.backend import Consistency, Converting
+from orderbook.client.backend import Consistency, Converting, Result
 from orderbook.client.records import Balance, Page, Trader
 
 
@@ -39,6 +43,30 @@ class AsyncTraders(Converting):
         """Return whether a trader has an account, even an empty one. A wallet may ask this too."""
         found, _ = await self._ask(HasAccount(trader), "strong")
         return bool(found)
+
+    async def suspend(
+        self, trader: str, *, cancel: bool = False, reason: str = "", freeze_withdrawals: bool | None = None
+    ) -> Result:
+        """Reject the new orders of a trader until ``reinstate``. Its tokens stay valid, whatever their role.
+
+        cancel: also cancel its open orders.
+        reason: up to 200 characters, which the trader can read.
+        freeze_withdrawals: also reject its new withdrawals, and hold back the open ones.
+
+        If the trader is suspended already, an omitted ``reason`` or ``freeze_withdrawals`` stays as it is.
+        """
+        async with self._turn:
+            return await self._run_alone(Suspend(trader, cancel, reason, freeze_withdrawals))
+
+    async def reinstate(self, trader: str) -> Result:
+        """Undo ``suspend``."""
+        async with self._turn:
+            return await self._run_alone(Reinstate(trader))
+
+    async def suspension(self, *, trader: str = "", consistency: Consistency = "strong") -> Suspension | None:
+        """Return the suspension of a trader, or None. A trader can read its own."""
+        found: Suspension | None = (await self._ask(FindSuspension(trader or self.trader), consistency))[0]
+        return found
 
     async def traders(
         self,

@@ -48,7 +48,6 @@ from orderbook.client.pairs import Amount, Pair, Step
 from orderbook.client.records import Balance, Book, Candle, Trade
 from orderbook.client.routes import order_of, trade_of, transferred_of
 from orderbook.client.streams import AsyncStream, Levels, LiveBook
-from orderbook.client.suspensions import AsyncSuspensions
 from orderbook.client.traders import AsyncTraders
 from orderbook.client.transfers import AsyncTransfers
 from orderbook.protocol.candles import INTERVALS
@@ -64,7 +63,7 @@ MARKET = "market"  # not None, because an empty book has that as its best price
 _SIDES = {"buy": Side.BID, "sell": Side.ASK, "bid": Side.BID, "ask": Side.ASK}
 
 
-class AsyncTrading(AsyncTransfers, AsyncTraders, AsyncSuspensions):
+class AsyncTrading(AsyncTransfers, AsyncTraders):
     """Orders, market data, accounts and the administration of a market.
 
     Prices, quantities and amounts are a ``Decimal``, a string or an int, in the units that people use. One that is not
