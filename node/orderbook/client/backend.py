@@ -3,7 +3,8 @@
 The backend is a group (``transport.remote``) or a book in this process (``orderbook.exchange``). To convert numbers,
 the client caches the *listing*: the pairs with their *steps* (tick and lot), and the assets with their decimals.
 
-For example, ETH/USDC has a tick of 0.01 and a lot of 0.001. Then ``place("bid", "ETH/USDC", "2", "3005.00")`` does this:
+Suppose that ETH/USDC has a tick of 0.01 and a lot of 0.001.
+Then ``place("bid", "ETH/USDC", "2", "3005.00")`` does this:
 
 1. It takes the command lock, so that later commands can't overtake it while it waits in step 2.
 2. It looks up the pair, and reads the listing if the pair is not cached yet.

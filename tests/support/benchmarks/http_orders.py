@@ -131,7 +131,7 @@ async def post_orders(dialler: Dialler, connections: int, seconds: float) -> Pos
 
 async def post_orders_in_child(address: str, ca: Path | None, connections: int, seconds: float) -> Posted:
     """Run ``post_orders`` in another process, so that the work of this one does not delay the orders."""
-    arguments = (address, str(ca.resolve() if ca else ""), str(connections), str(seconds))
+    arguments = (address, str(ca or ""), str(connections), str(seconds))
     pipe = asyncio.subprocess.PIPE
     child = await asyncio.create_subprocess_exec(
         sys.executable, "-m", __name__, *arguments, stdout=pipe, stderr=pipe, cwd=ROOT / "tests"

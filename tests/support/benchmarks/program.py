@@ -59,7 +59,7 @@ class Workload(NamedTuple):
     def run(self, nodes: int, directory: Path | None, tls: bool) -> Result:
         """Measure a new group, and delete the group afterwards."""
         with tempfile.TemporaryDirectory(prefix="orderbook-bench-", dir=directory or Path.cwd()) as root:
-            return {**uvloop.run(self._run(nodes, Path(root), tls)), "tls": tls}
+            return {**uvloop.run(self._run(nodes, Path(root).resolve(), tls)), "tls": tls}
 
     async def _run(self, nodes: int, root: Path, tls: bool) -> Result:
         group = measured_group(root, nodes, tls=tls)

@@ -4,7 +4,7 @@ It doesn't repeat commands; ``SessionClient`` does. If the connection breaks, al
 OutcomeUnknown, and the stream connects to the next node. It also leaves a node that doesn't reply in time, or that has
 only replied with Unavailable for a second.
 
-If the stream can't read a reply, a retry would get the same one. So until the next connection, all requests fail with
+If the stream can't read a reply, a retry would get the same one. So the retries of all waiting requests fail with
 ApiRejected. The session turns that error into OutcomeUnknown for the commands that it had already sent.
 """
 
@@ -277,7 +277,8 @@ class OrderStream:
         reads, self._reads = self._reads, {}
         for done, _ in reads.values():
             done(None, self.refusal)
-        self.on_refused()
+        self.on_refused()  # the session retries at once, and gets the refusal
+        self.refusal = None  # later requests wait for the next connection
 
     def _on_reply(self, reply: Reply) -> None:
         done = self._waiting.pop(reply.request, None)
