@@ -202,8 +202,8 @@ class AsyncClient(AsyncTrading):
         Return the time in ms since 1970 from which new tokens must be issued. It is about 11 seconds from now, because
         the clock of an issuer may be ahead.
         """
-        async with self._turn:
-            [event] = (await self._run_alone(Revoke(name), ". A repeat is safe")).events
+        async with self._command_lock:
+            [event] = (await self._run_with_new_key(Revoke(name), ". A repeat is safe")).events
         assert isinstance(event, TokensRevoked)
         return event.valid_from_ms
 
@@ -214,8 +214,8 @@ class AsyncClient(AsyncTrading):
 
     async def drop_mailbox(self, name: str, trader: str) -> None:
         """Remove a mailbox with its numbers and items. Raises CommandRejected if it is unknown or has an owner."""
-        async with self._turn:
-            await self._run_alone(DropMailbox(name, trader))
+        async with self._command_lock:
+            await self._run_with_new_key(DropMailbox(name, trader))
 
     async def check_laws(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
         """Check the laws of accounts on one node, and return a sentence for each violation."""

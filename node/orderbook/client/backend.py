@@ -100,7 +100,7 @@ class Backend(Protocol):
     def time_ms(self) -> int: ...
 
 
-class _Turn:
+class _CommandLock:
     """A fair lock, so that commands keep their order while one of them waits for a read or for its answer.
 
     If the holder of the lock finds the group unavailable, the commands that already wait for the lock fail too.
@@ -125,14 +125,14 @@ class _Turn:
         self._lock.release()
 
 
-class Converting:
+class BaseClient:
     """The base of all clients. It sends commands and queries to a backend, and converts the answers to decimals."""
 
     def __init__(self, backend: Backend, trader: str) -> None:
         self._trader = trader
         self._backend = backend
         self._listing = Listing()
-        self._turn = _Turn()
+        self._command_lock = _CommandLock()
 
     @property
     def trader(self) -> str:
@@ -153,7 +153,7 @@ class Converting:
         It raises ValueError if a number is not a multiple of its step. The cached steps of ``pair`` may be the cause,
         so this method then reads the listing and calls the function once more.
         """
-        async with self._turn:
+        async with self._command_lock:
             try:
                 created = await command() if callable(command) else command
             except ValueError:
@@ -162,9 +162,9 @@ class Converting:
                 await self.pairs(consistency="weak")
                 created = await command()
             results = self._backend.submit([created], key)
-        return await self._converted(created, (await results)[0])
+        return await self._result_in_decimals(created, (await results)[0])
 
-    async def _run_alone(self, command: Command, advice: str = "") -> Result:
+    async def _run_with_new_key(self, command: Command, advice: str = "") -> Result:
         """Execute an administrative command or a transfer. The caller must hold the command lock.
 
         The command gets a new idempotency key. So it needs no session, and also works while the group has no capacity
@@ -178,9 +178,9 @@ class Converting:
             [result] = await self._backend.submit([command], key)
         except OutcomeUnknown as error:
             raise OutcomeUnknown(str(error).removesuffix(advice_for(key)) + advice) from error
-        return await self._converted(command, result)
+        return await self._result_in_decimals(command, result)
 
-    async def _converted(self, command: Command, result: Any) -> Result:
+    async def _result_in_decimals(self, command: Command, result: Any) -> Result:
         """Convert the events of a result to decimals, and return the result. Raises CommandRejected."""
         for event in result.events:
             if type(event) is PairDefined or not self._listing.convert(event):
@@ -232,18 +232,18 @@ class Converting:
         return await self._all_in_decimals(rows, consistency)
 
     async def _all_in_decimals(self, rows: list[Any], consistency: Consistency = "weak") -> list[Any]:
-        await self._check_steps({row.pair for row in rows}, consistency)
+        await self._refresh_steps({row.pair for row in rows}, consistency)
         return [await self._in_decimals(row) for row in rows]
 
-    async def _check_steps(self, pairs: Iterable[str], consistency: Consistency) -> None:
+    async def _refresh_steps(self, pairs: Iterable[str], consistency: Consistency) -> None:
         """Read the listing again if one of the pairs has not traded yet, because its steps can still change."""
         if any(map(self._listing.may_be_outdated, pairs)):
             await self.pairs(consistency=consistency)
 
-    async def _streamed(self, event: Any) -> Any:
+    async def _fill_in_decimals(self, event: Any) -> Any:
         """Convert an item of the feed of fills, which has no event that announces new steps."""
         if type(event) is Fill:
-            await self._check_steps([event.pair], "weak")
+            await self._refresh_steps([event.pair], "weak")
         return await self._in_decimals(event)
 
     async def _in_decimals(self, record: Any) -> Any:
@@ -273,10 +273,10 @@ class Converting:
 
     async def _present_pair(self, name: str, consistency: Consistency) -> Pair:
         """Return a pair with its present steps. Its limits may be outdated."""
-        await self._check_steps([name], consistency)
+        await self._refresh_steps([name], consistency)
         return await self._pair(name)
 
-    async def _known(self, pair: str | None) -> str | None:
+    async def _checked_pair(self, pair: str | None) -> str | None:
         """Check the optional argument ``pair`` of a method, and return it. Raises ValueError for an unknown name."""
         return None if pair is None else (await self._pair(pair)).name
 

@@ -21,11 +21,11 @@ from orderbook.book import (
 )
 from orderbook.book.reads.lists import MAX_PAGE
 from orderbook.book.reads.queries import checked_limit
-from orderbook.client.backend import Consistency, Converting, Result
+from orderbook.client.backend import BaseClient, Consistency, Result
 from orderbook.client.records import Balance, Page, Trader
 
 
-class AsyncTraders(Converting):
+class AsyncTraders(BaseClient):
     """Changes need the role admin, and lists admin or auditor."""
 
     async def open_account(self, trader: str) -> bool:
@@ -55,13 +55,13 @@ class AsyncTraders(Converting):
 
         If the trader is suspended already, an omitted ``reason`` or ``freeze_withdrawals`` stays as it is.
         """
-        async with self._turn:
-            return await self._run_alone(Suspend(trader, cancel, reason, freeze_withdrawals))
+        async with self._command_lock:
+            return await self._run_with_new_key(Suspend(trader, cancel, reason, freeze_withdrawals))
 
     async def reinstate(self, trader: str) -> Result:
         """Undo ``suspend``."""
-        async with self._turn:
-            return await self._run_alone(Reinstate(trader))
+        async with self._command_lock:
+            return await self._run_with_new_key(Reinstate(trader))
 
     async def suspension(self, *, trader: str = "", consistency: Consistency = "strong") -> Suspension | None:
         """Return the suspension of a trader, or None. A trader can read its own."""
@@ -104,14 +104,14 @@ class AsyncTraders(Converting):
 
         The arguments are as for ``traders``. An order that loses its priority during the reads can appear twice.
         """
-        page = await self._pages(OpenOrders(prefix, await self._known(pair), limit, after), consistency)
+        page = await self._pages(OpenOrders(prefix, await self._checked_pair(pair), limit, after), consistency)
         for order in page:
             await self._in_decimals(order)
         return page
 
     async def _change_account(self, command: OpenAccount | CloseAccount) -> bool:
-        async with self._turn:
-            event = (await self._run_alone(command, ". A repeat is safe")).events[0]
+        async with self._command_lock:
+            event = (await self._run_with_new_key(command, ". A repeat is safe")).events[0]
         assert isinstance(event, AccountOpened | AccountClosed)
         return event.is_new
 

@@ -271,7 +271,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         """Cancel all open orders and waiting stops of a trader, in one pair or in all."""
 
         async def command() -> Command:
-            return CancelAll(trader or self._trader, await self._known(pair))
+            return CancelAll(trader or self._trader, await self._checked_pair(pair))
 
         return await self._run(command, key)
 
@@ -303,7 +303,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         consistency: Consistency = "strong",
     ) -> list[OrderState[Decimal]]:
         """Return the open orders and waiting stops of a trader, in the order of their arrival."""
-        query = Orders(trader or self._trader, await self._known(pair), _limit(limit))
+        query = Orders(trader or self._trader, await self._checked_pair(pair), _limit(limit))
         return await self._rows(query, consistency)
 
     async def finished_orders(
@@ -315,7 +315,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         consistency: Consistency = "strong",
     ) -> list[OrderState[Decimal]]:
         """Return the finished orders that the group keeps (by default 100 of each trader), the last one first."""
-        query = FinishedOrders(trader or self._trader, await self._known(pair), _limit(limit))
+        query = FinishedOrders(trader or self._trader, await self._checked_pair(pair), _limit(limit))
         return await self._rows(query, consistency)
 
     # --- ticks and lots -----------------------------------------------------------------------------------------------
@@ -325,7 +325,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
 
         A rejection is no error here, but ``result.rejected``. The client's ``trader`` does not apply.
         """
-        async with self._turn:
+        async with self._command_lock:
             results = self._backend.submit([command], key)
         return (await results)[0]
 
@@ -335,7 +335,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         Up to 1,000 share a log entry, and many entries are in flight at a time. If only some are executed, for example
         because the group has lost its majority meanwhile, this raises OutcomeUnknown.
         """
-        async with self._turn:
+        async with self._command_lock:
             results = self._backend.submit(list(commands), None)
         return await results
 
@@ -363,7 +363,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         self, pair: str | None = None, *, consistency: Consistency = "strong"
     ) -> list[Fill[Decimal]]:
         """Return the last fills, oldest first. A group keeps 1,000 of each pair by default, even without a history."""
-        return await self._rows(Fills(await self._known(pair)), consistency)
+        return await self._rows(Fills(await self._checked_pair(pair)), consistency)
 
     async def fills(self, pair: str | None = None, *, start: Start = None) -> AsyncStream[Fill[Decimal]]:
         """Subscribe to the fills of all traders, in one pair or in all. Only admins see the names of other traders.
@@ -371,8 +371,8 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         The stream begins with the next fill. ``start`` is the ``token`` of an earlier stream, or a sequence; ``(0, 0)``
         is the beginning of the log. Raises SubscriptionRejected.
         """
-        items = await self._backend.subscribe(FeedKind.FILLS, await self._known(pair), _position(start))
-        return AsyncStream(items, self._streamed)
+        items = await self._backend.subscribe(FeedKind.FILLS, await self._checked_pair(pair), _position(start))
+        return AsyncStream(items, self._fill_in_decimals)
 
     async def events(
         self, pair: str | None = None, *, trader: str = "", start: Start = None
@@ -385,8 +385,8 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         async def convert(logged: LoggedEvent) -> Event[Decimal]:
             return await self._in_decimals(logged.typed)  # type: ignore[no-any-return]
 
-        wanted = await self._known(pair), _position(start), trader or self._trader or None
-        await self._check_steps([pair] if pair else self._listing.pairs, "weak")
+        wanted = await self._checked_pair(pair), _position(start), trader or self._trader or None
+        await self._refresh_steps([pair] if pair else self._listing.pairs, "weak")
         return AsyncStream(await self._backend.subscribe(FeedKind.EVENTS, *wanted), convert)
 
     async def live_book(self, pair: str, depth: int = 10) -> AsyncStream[Book]:
@@ -417,7 +417,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         "no_history". The code is "not_retained" if the period begins before the retention of trades and orders.
         """
         of_trader = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
-        rows = await self._history("fills", await self._known(pair), start_ms, end_ms, limit, of_trader)
+        rows = await self._history("fills", await self._checked_pair(pair), start_ms, end_ms, limit, of_trader)
         return await self._all_in_decimals([*map(trade_of, rows)])
 
     async def past_orders(
@@ -431,7 +431,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
     ) -> list[OrderState[Decimal]]:
         """Return all open and finished orders that a trader placed in a period, oldest first."""
         of_trader = {"trader": trader or self._trader or None}
-        rows = await self._history("orders", await self._known(pair), start_ms, end_ms, limit, of_trader)
+        rows = await self._history("orders", await self._checked_pair(pair), start_ms, end_ms, limit, of_trader)
         return await self._all_in_decimals([*map(order_of, rows)])
 
     async def past_transfers(
@@ -500,11 +500,11 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
 
         The settings are those of ``change_pair``. A ``halted`` pair trades after ``resume``. A repeat changes nothing.
         """
-        async with self._turn:
+        async with self._command_lock:
             if settings:
                 await self.pairs()  # for the decimals of the quote asset
             spec = pair_spec(pair, self._listing.decimals, tick, lot, fills_kept=fills_kept, halted=halted, **settings)
-            return await self._run_alone(DefinePair(spec))
+            return await self._run_with_new_key(DefinePair(spec))
 
     async def change_pair(self, /, pair: str, **settings: Any) -> Result:
         """Change limits and fees of a pair: ``change_pair("ETH/USDC", max_value="1000000 USDC", max_price="none")``.
@@ -516,11 +516,11 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
 
         "none" removes a limit.
         """
-        async with self._turn:
+        async with self._command_lock:
             fields = read_settings(await self._present_pair(pair, "strong"), settings)
             if not fields:
                 raise ValueError("change_pair needs at least one limit or fee")
-            return await self._run_alone(ChangePair(pair, **fields))
+            return await self._run_with_new_key(ChangePair(pair, **fields))
 
     async def delist_pair(self, pair: str) -> Result:
         """Close a halted pair without orders. Its past stays readable. If it never traded, its name is free again."""
@@ -553,8 +553,8 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
     # --- internals ----------------------------------------------------------------------------------------------------
 
     async def _administer(self, command: Command) -> Result:
-        async with self._turn:
-            return await self._run_alone(command)
+        async with self._command_lock:
+            return await self._run_with_new_key(command)
 
     async def _history(
         self, table: str, pair: str | None, start_ms: int | None, end_ms: int | None, limit: int | None, more: Document

@@ -17,13 +17,13 @@ from orderbook.book import (
     TransferType,
     VoidWithdrawal,
 )
-from orderbook.client.backend import Converting, Document
+from orderbook.client.backend import BaseClient, Document
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import Amount
 from orderbook.client.records import Transfer, Withdrawal
 
 
-class AsyncTransfers(Converting):
+class AsyncTransfers(BaseClient):
     """Wallets and admins may use all methods, auditors the reads, and traders ``withdrawals``. Reads are strong."""
 
     async def deposit(
@@ -44,7 +44,7 @@ class AsyncTransfers(Converting):
 
         Raises CommandRejected, and ValueError if only one of ``reference`` and ``time_ms`` is given.
         """
-        async with self._turn:
+        async with self._command_lock:
             units = await self._units(amount, asset)
             return await self._send(Deposit(*self._identity(reference, time_ms), trader, asset, units, reason))
 
@@ -62,7 +62,7 @@ class AsyncTransfers(Converting):
 
         Do not pay it out before ``wait_until_payable`` has returned.
         """
-        async with self._turn:
+        async with self._command_lock:
             identity, units = self._identity(reference, time_ms), await self._units(amount, asset)
             return await self._send(RequestWithdrawal(*identity, trader, asset, units, reason))
 
@@ -93,12 +93,12 @@ class AsyncTransfers(Converting):
 
         Raises CommandRejected: "decision_conflict" after a void, and "unknown_reference" if nothing is known of it.
         """
-        async with self._turn:
+        async with self._command_lock:
             return await self._send(SettleWithdrawal(reference, reason))
 
     async def void_withdrawal(self, reference: str, *, reason: str = "") -> Transfer:
         """Free the amount that a request holds, because it will never be paid out. See ``settle_withdrawal``."""
-        async with self._turn:
+        async with self._command_lock:
             return await self._send(VoidWithdrawal(reference, reason))
 
     async def move(
@@ -114,7 +114,7 @@ class AsyncTransfers(Converting):
         Each of the 1 to 16 movements is (from, to, amount, asset). They are executed in order, all or none. The other
         arguments are as for ``deposit``.
         """
-        async with self._turn:
+        async with self._command_lock:
             in_units = [
                 Movement(sender, receiver, asset, await self._units(amount, asset))
                 for sender, receiver, amount, asset in movements
@@ -150,7 +150,7 @@ class AsyncTransfers(Converting):
         advice = ". A repeat is safe"
         if isinstance(command, Deposit | RequestWithdrawal | Move):
             advice = f". Repeat it only with the reference {command.reference} and the time {command.time_ms}"
-        result = await self._run_alone(command, advice)
+        result = await self._run_with_new_key(command, advice)
         event = result.events[0]
         assert isinstance(event, Transferred | TransferRepeated)
         is_new = isinstance(event, Transferred)

@@ -93,9 +93,9 @@ class _CommandClient(AsyncClient):
         with self._changing():
             return await super()._run(command, key, pair)
 
-    async def _run_alone(self, command: Command, advice: str = "") -> Result:
+    async def _run_with_new_key(self, command: Command, advice: str = "") -> Result:
         with self._changing():
-            return await super()._run_alone(command, advice)
+            return await super()._run_with_new_key(command, advice)
 
     @contextmanager
     def _changing(self) -> Iterator[None]:
