@@ -266,7 +266,7 @@ class BaseClient:
         return is_listed()
 
     async def _pair(self, name: str) -> Pair:
-        """Return a cached pair, whose limits and steps may be outdated. Raises ValueError for an unknown name."""
+        """Return a cached pair. Its limits and steps may be outdated. Raises ValueError for an unknown name."""
         if name not in self._listing.pairs and not await self._reload_until(lambda: name in self._listing.pairs):
             raise ValueError(f"unknown pair {name}; the group has: {', '.join(self._listing.pairs) or 'none'}")
         return self._listing.pairs[name]
@@ -288,7 +288,7 @@ class BaseClient:
         return self._listing.assets[name]
 
     async def _pair_of(self, id: int | str, trader: str, pair: str | None) -> Pair:
-        """Return the pair of an order, whose steps are needed to convert the numbers of an amend or a cancel.
+        """Return the pair of an order. Its steps are needed to convert the numbers of an amend or a cancel.
 
         If the group doesn't have the order, this returns the pair that the caller has named. Without such a name, it
         raises the same CommandRejected as the book would.

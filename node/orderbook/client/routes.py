@@ -185,7 +185,7 @@ def _path_of(pair: str) -> str:
 
 
 def _record(kind: Any, document: Document) -> Any:
-    """Read a dataclass whose enums may have values of a later version. Lax mode accepts amounts as strings."""
+    """Read a dataclass. Its enums may have values of a later version. Lax mode accepts amounts as strings."""
     enums = {name: enum for name, enum in _enums_of(kind) if document.get(name)}
     members = {name: next(iter(enum)) for name, enum in enums.items()}  # msgspec accepts only members
     record = msgspec.convert(document | members, kind[int], strict=False)

@@ -172,7 +172,7 @@ class Batches:
     def _on_answer(self, slots: list[tuple[_Call, int]], answer: BatchAnswer) -> None:
         try:
             results = self._read(answer, len(slots))
-        except Exception as error:  # noqa: BLE001 - the callers get the error; otherwise they would wait for ever
+        except Exception as error:  # noqa: BLE001 - the callers get the error; otherwise they would keep waiting
             problem = unreadable(error, self.node_version)
             _fail(slots, OutcomeUnknown(f"the command may have been executed, but the client {problem}"))
         else:
