@@ -157,7 +157,7 @@ def compile_in_place() -> bool:
     if os.name == "nt":
         raise NotCompiled("the engine is not compiled on Windows")
     form = _form()
-    wanted = [form.library_name(SOURCES), *(form.file_of(name, SUFFIX) for name in form.COMPILED)]
+    wanted = form.built_files(SOURCES)
     if all((SOURCES / name).exists() for name in wanted):
         return False
     _check_compiler()
@@ -191,7 +191,7 @@ def _check_compiler() -> None:
 
 
 def _form() -> ModuleType:
-    """Load ``_compiled`` without its package, which would import the compiled modules."""
+    """Load ``_compiled`` outside of its package, where it would import the compiled modules."""
     spec = spec_from_file_location("orderbook_book_form", SOURCES / "_compiled.py")
     if spec is None or spec.loader is None:
         raise FileNotFoundError(f"{SOURCES} has no _compiled.py")

@@ -1,46 +1,15 @@
 """The order book: price-time priority matching as a deterministic state machine, without I/O.
 
-A batch enters at ``machine``, and passes through the modules of the second group from top to bottom.
-
-============================  =================================================================
-commands, codec               orders and commands as users write them, and their encoding
-mailbox_commands              those for mailboxes
-machine                       ``OrderBook``: apply, tick, query, snapshot, restore, state hash
-events, results, enums        the events of commands, ``CommandResult``, and the enums of their fields
-raw_events                    events as tuples and as JSON, and their public part
-levels, visibility            the sum of events by price, and the events that a trader may see
-queries, lists, order_state   queries and their results; the lists of the whole venue
-
-command_reader                reads the bytes of a batch into integers
-command_fields                the positions of the fields of each command
-trading                       runs a batch, and the commands of traders in it
-administration, assets        the commands of admins
-transfers                     deposits, withdrawals and moves
-deliveries                    the commands for mailboxes, and the events that become items
-order_reader, order_checks    validate an order: its fields, and then against the state
-execution, matching           execute accepted orders and triggered stops; trade them
-mass_cancel, endings          cancel and expire orders
-accounts, finished            holds, settlement and fees; finished orders and their client ids
-event_writer                  writes the events as bytes
-
-state                         ``Book``: the whole state, and the operations that change it
-pairs                         pairs, their levels sorted by price, and their newest fills
-orders, order_index           orders, the lists that contain them, and their index by id
-order_table                   finished orders in a compact form
-stops, timers                 waiting stops; the deadlines of "cancel all after"
-ledger, references            assets and open withdrawals; the digests of other transfers
-mailboxes                     the numbers and items of sessions that outlive their gateway
-amounts, minimum_tree         exact arithmetic; a search tree
-pending_cancels, directory    the remaining work of mass cancels; the names of traders, sorted
-state_hash, snapshots         the state as a number, and as bytes (with ``order_rows``)
-constants, _compiled          limits and codes; the choice of the compiled or interpreted form
-============================  =================================================================
+Read ``machine`` first: its class ``OrderBook`` applies a batch of commands, and returns their events. It uses five
+folders, and each of them imports only those before it: ``messages``, ``state``, ``rules``, ``reads`` and ``snapshots``.
+Clients need only ``messages``. So ``OrderBook`` and ``FORM``, which load the engine, are imported on first use.
 """
 
 from __future__ import annotations
 
-from orderbook.book._compiled import FORM  # must be first: it selects the form of the other modules
-from orderbook.book.machine import OrderBook
+from importlib import import_module
+from typing import TYPE_CHECKING
+
 from orderbook.book.messages.codec import encode_commands
 from orderbook.book.messages.commands import (
     AmendOrder,
@@ -126,11 +95,9 @@ from orderbook.book.messages.events import (
     TransferRepeated,
 )
 from orderbook.book.messages.mailbox_commands import Append, Attach, Deliver, DropMailbox
-from orderbook.book.messages.raw_events import from_json, to_json, typed
-from orderbook.book.messages.results import CommandResult
-from orderbook.book.reads.lists import OpenOrders, Traders
-from orderbook.book.reads.order_state import OrderState
-from orderbook.book.reads.queries import (
+from orderbook.book.messages.mailbox_items import Mailboxes, MailboxItem, MailboxItems, MailboxPage, MailboxView
+from orderbook.book.messages.order_state import OrderState
+from orderbook.book.messages.queries import (
     Assets,
     Balances,
     BrokenLaws,
@@ -143,16 +110,31 @@ from orderbook.book.reads.queries import (
     HasAccount,
     Limits,
     MemoryUsed,
+    OpenOrders,
     OrderCount,
     Orders,
     Pairs,
     References,
+    Suspension,
     TopOfBook,
+    Traders,
     Withdrawals,
 )
-from orderbook.book.state.mailboxes import Mailboxes, MailboxItem, MailboxItems, MailboxPage, MailboxView
-from orderbook.book.state.restrictions import Suspension
+from orderbook.book.messages.raw_events import from_json, to_json, typed
+from orderbook.book.messages.results import CommandResult
 from raftgroup.roles import Role
+
+if TYPE_CHECKING:
+    from orderbook.book._compiled import FORM
+    from orderbook.book.machine import OrderBook
+else:
+    _ENGINE = {"FORM": "_compiled", "OrderBook": "machine"}
+
+    def __getattr__(name: str) -> object:
+        if name not in _ENGINE:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(import_module(f"{__name__}.{_ENGINE[name]}"), name)
+
 
 __all__ = [
     "OrderBook",

@@ -4,6 +4,9 @@
 digest of the sources. If the sources have changed since, or if the library cannot be loaded, they are interpreted, and
 a warning is logged. Both forms produce the same events and hashes.
 ``python -X orderbook_interpreted`` selects the interpreted one.
+
+Importing this module makes the choice, and loads the library. The ``__init__`` of each folder with compiled modules
+imports it, so the choice is made before any of them is loaded. A program that needs only ``messages`` never makes it.
 """
 
 from __future__ import annotations
@@ -25,12 +28,9 @@ if TYPE_CHECKING:
 else:  # when interpreted, the original conversions are slow Python functions
     i16 = i32 = u8 = int
 
-__all__ = ["COMPILED", "FORM", "OPTION", "digest", "file_of", "i16", "i32", "library_name", "u8"]
+__all__ = ["FORM", "i16", "i32", "u8"]
 
 COMPILED = (
-    "messages.command_fields",
-    "messages.constants",
-    "order_rows",
     "reads.event_json",
     "reads.visibility",
     "rules.accounts",
@@ -44,10 +44,13 @@ COMPILED = (
     "rules.matching",
     "rules.order_checks",
     "rules.order_reader",
+    "rules.rates",
     "rules.trading",
     "rules.transfers",
-    "snapshots",
+    "snapshots.chunks",
+    "snapshots.order_rows",
     "state.amounts",
+    "state.batch",
     "state.book",
     "state.command_reader",
     "state.directory",
@@ -66,6 +69,8 @@ COMPILED = (
     "state.stops",
     "state.timers",
 )
+# Clients import these modules, so they are not compiled. But mypyc copies their constants into the library.
+INLINED = ("messages.command_fields", "messages.constants")
 LIBRARY = "compiled_"
 OPTION = "orderbook_interpreted"
 
@@ -78,9 +83,9 @@ def file_of(name: str, suffix: str = ".py") -> str:
 
 
 def digest(directory: Path) -> str:
-    """Return a digest of the sources of the compiled modules."""
+    """Return a digest of the sources of the library."""
     sources = sha256()
-    for name in COMPILED:
+    for name in COMPILED + INLINED:
         sources.update((directory / file_of(name)).read_bytes())
     return sources.hexdigest()[:16]
 
@@ -90,12 +95,20 @@ def library_name(directory: Path) -> str:
     return f"{LIBRARY}{digest(directory)}__mypyc{EXTENSION_SUFFIXES[0]}"
 
 
+def built_files(directory: Path) -> list[str]:
+    """Return the paths that a build of the present sources creates: the library, and a stub for each module."""
+    return [library_name(directory), *(file_of(name, EXTENSION_SUFFIXES[0]) for name in COMPILED)]
+
+
 def choose(directory: Path) -> str:
     """Select the form for later imports. Return ``compiled`` or ``interpreted``."""
     built = any(directory.glob(f"{LIBRARY}*__mypyc{EXTENSION_SUFFIXES[0]}"))
     if built and OPTION not in sys._xoptions:
-        if not (directory / library_name(directory)).exists():
+        library, *stubs = built_files(directory)
+        if not (directory / library).exists():
             _log.warning("compiled from other sources than these, which are used now: make build")
+        elif missing := [stub for stub in stubs if not (directory / stub).exists()]:
+            _log.warning("the compiled engine lacks %s, so it runs many times slower; build it again", missing[0])
         elif _load():
             return "compiled"
     if built:

@@ -22,17 +22,18 @@ from typing import Any
 from orderbook.book.messages.codec import encode_commands, holds_commands
 from orderbook.book.messages.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
 from orderbook.book.messages.constants import NEVER, VERSION
+from orderbook.book.messages.queries import OpenOrders, Statistics, Traders
 from orderbook.book.messages.raw_events import typed
 from orderbook.book.messages.results import CommandResult
-from orderbook.book.reads.lists import OpenOrders, Traders, page_of
-from orderbook.book.reads.queries import Statistics, answer, statistics
+from orderbook.book.reads.lists import page_of
+from orderbook.book.reads.queries import answer, statistics
 from orderbook.book.reads.visibility import visible
 from orderbook.book.rules.finished import kept_objects
 from orderbook.book.rules.mass_cancel import clear_session
 from orderbook.book.rules.trading import end_step, only_cancels, run_batch, run_tick
-from orderbook.book.snapshots import dump, load
+from orderbook.book.snapshots.chunks import dump, load
 from orderbook.book.state.book import Book
-from orderbook.book.state.mailboxes import Key, Mailboxes, MailboxItems
+from orderbook.book.state.mailboxes import Key
 from orderbook.book.state.orders import LiveOrder, release
 from orderbook.book.state.restrictions import Revocations
 from raftgroup.state_machine import ApplyContext, RawEvent
@@ -144,11 +145,9 @@ class OrderBook:
         return book.end()
 
     def query(self, query: Any) -> Any:
-        """Answer one of ``queries``, ``lists`` or ``mailboxes``. Raises ValueError for anything else."""
+        """Answer a query, such as ``TopOfBook`` or ``Orders``. Raises ValueError for anything else."""
         if isinstance(query, Traders | OpenOrders):
             return page_of(self._book, query)
-        if isinstance(query, Mailboxes | MailboxItems):
-            return self._book.mailboxes.answer(query, self._book.recovery())
         return answer(self._book, query)
 
     def statistics(self) -> Statistics:
@@ -188,10 +187,10 @@ def _release(book: Book) -> Iterator[None]:
         pair.stops.discard()
     while book.reserved.discard():
         yield
-    while book.keepers:  # kept orders first, because ``release`` clears the lists of a trader
+    while book.kept.traders:  # kept orders first, because ``release`` clears the lists of a trader
         orders: list[LiveOrder] = []
-        while book.keepers and len(orders) < _RELEASED_PER_SLICE:
-            orders += kept_objects(book.keepers.pop())
+        while book.kept.traders and len(orders) < _RELEASED_PER_SLICE:
+            orders += kept_objects(book.kept.traders.pop())
         release(orders)
         yield
     while book.orders or book.expiries:

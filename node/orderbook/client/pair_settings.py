@@ -11,7 +11,7 @@ from typing import Any
 
 from orderbook.book import PairSpec
 from orderbook.book.messages.constants import BASIS_POINTS, DEFAULT_DECIMALS, MAX_INTEGER
-from orderbook.book.reads.queries import PairView
+from orderbook.book.messages.queries import PairView
 from orderbook.client.pairs import EXACT, MILLIONTH, Amount, Pair, Step, decimal_of, plain, steps_of
 from orderbook.protocol.strict import true_or_false, whole_number
 

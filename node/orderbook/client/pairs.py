@@ -12,7 +12,7 @@ from typing import Any
 
 from orderbook.book import PairDefined, Rejected, RejectReason, Side
 from orderbook.book.messages.constants import MAX_AMOUNT, MAX_INTEGER
-from orderbook.book.reads.queries import PairView
+from orderbook.book.messages.queries import PairView
 from orderbook.protocol import strict
 
 Amount = Decimal | str | int

@@ -11,9 +11,17 @@ from urllib.parse import quote
 import msgspec
 
 from orderbook import book
+from orderbook.book.messages.queries import (
+    MAX_PAGE,
+    AccountView,
+    AssetView,
+    BalanceView,
+    BookView,
+    Page,
+    PairView,
+    TraderView,
+)
 from orderbook.book.messages.raw_events import AMOUNT_FIELDS, enum_in, known_from_json
-from orderbook.book.reads.lists import MAX_PAGE, Page, TraderView
-from orderbook.book.reads.queries import AccountView, AssetView, BalanceView, BookView, PairView
 from orderbook.client.records import Trade
 
 Document = dict[str, Any]

@@ -19,8 +19,8 @@ from orderbook.book import (
     Suspension,
     Traders,
 )
-from orderbook.book.reads.lists import MAX_PAGE
-from orderbook.book.reads.queries import checked_limit
+from orderbook.book.messages.queries import MAX_PAGE
+from orderbook.book.messages.queries import checked_limit
 from orderbook.client.backend import BaseClient, Consistency, Result
 from orderbook.client.records import Balance, Page, Trader
 

@@ -24,20 +24,17 @@ With ``audit``, the records of the audit trail follow the events of their entry,
 
 Compatibility: a later version may append fields and add kinds. Receivers ignore both.
 
-Browsers receive the same frames as JSON objects, see ``encode_feed_frame``.
+Browsers receive the same frames as JSON objects, see ``server.feeds.encoding``.
 """
 
 from __future__ import annotations
 
-import json
 from enum import IntEnum, StrEnum
 from typing import Any, NamedTuple
 
 import msgpack
 import msgspec
 
-from orderbook.book.messages.enums import Side
-from orderbook.book.reads.event_json import event_json
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from raftgroup.packing import shown
 
@@ -45,9 +42,6 @@ MSGPACK_SUBPROTOCOL = SUBPROTOCOL
 JSON_SUBPROTOCOL = "orderbook.v1.json"
 OLDEST = "oldest"  # requests all events that the node has, instead of a sequence
 AUDITED = 0  # no event of the book has this kind
-_JSON = json.JSONEncoder(separators=(",", ":"), default=str)
-_PACKER = msgpack.Packer()
-_SIDE_NAMES = {side.code: side.value for side in Side}
 _MAX_NUMBER = (1 << 63) - 1
 
 
@@ -199,54 +193,3 @@ def _check_rows(name: str, rows: list[Any], types: tuple[type, ...]) -> None:
         if type(row) is not list or tuple(map(type, row)) != types:
             expected = ", ".join(each.__name__ for each in types)
             raise MalformedFeedFrame(f"a row of {name} must be [{expected}], not {shown(row)}")
-
-
-def encode_event(sequence: tuple[int, int], event: tuple[Any, ...], text: bool, is_book: bool) -> msgspec.Raw:
-    """Encode an event for ``encode_events_frame``. In JSON, the events of an order book get field names."""
-    if not text:
-        return msgspec.Raw(_PACKER.pack((sequence[1], event)))
-    if is_book:
-        return msgspec.Raw(event_json(event, *sequence))
-    return msgspec.Raw(_JSON.encode({"sequence": sequence, "fields": event}))
-
-
-def encode_events_frame(entries: list[tuple[int, int, list[msgspec.Raw]]], next: tuple[int, int], text: bool) -> bytes:
-    """Encode EVENTS from (log index, log time, encoded events). ``next`` is the sequence to resume from."""
-    if not text:
-        return pack_feed_frame(FeedFrameKind.EVENTS, entries, next[1] > 0)
-    index, time_ms, _ = entries[0]
-    times = [entry[:2] for entry in entries]
-    events = [event for entry in entries for event in entry[2]]
-    return msgspec.json.encode(
-        {"type": "events", "index": index, "time_ms": time_ms, "next": next, "times": times, "events": events}
-    )
-
-
-def encode_feed_frame(kind: FeedFrameKind, *fields: Any, text: bool) -> bytes:
-    """Encode a frame other than EVENTS as msgpack, or with ``text`` as a JSON object.
-
-    In JSON, ``type`` is the kind, and ``next`` the sequence to resume from.
-    """
-    return msgspec.json.encode(_document(kind, fields)) if text else pack_feed_frame(kind, *fields)
-
-
-def _document(kind: FeedFrameKind, fields: tuple[Any, ...]) -> dict[str, Any]:
-    document: dict[str, Any] = {"type": kind.name.lower()}
-    if kind is FeedFrameKind.SUBSCRIBED:
-        document |= {"incarnation": fields[0].hex(), "next": fields[1:3]}
-    elif kind is FeedFrameKind.BOOK:
-        document |= {"pair": fields[0], "bids": fields[1], "asks": fields[2]}
-    elif kind is FeedFrameKind.LEVELS:
-        index, time_ms, rows = fields[:3]
-        document |= {"index": index, "time_ms": time_ms, "next": [index + 1, 0]}
-        document["changes"] = [
-            {"pair": pair, "side": _SIDE_NAMES[side], "price": price, "quantity": quantity, "orders": orders}
-            for pair, side, price, quantity, orders in rows
-        ]
-    elif kind is FeedFrameKind.MARK:
-        document["next"] = [fields[0], 0]
-    elif kind is FeedFrameKind.GAP:
-        document["first"] = [fields[0], 0]
-    else:
-        document |= {"incarnation": fields[0].hex(), "first": [fields[1], 0]}
-    return document

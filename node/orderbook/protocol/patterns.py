@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orderbook.book.messages.constants import MAX_AMOUNT
-from orderbook.book.reads.lists import ORDER_CURSOR
+from orderbook.book.messages.queries import ORDER_CURSOR
 
 
 def up_to(largest: int) -> str:

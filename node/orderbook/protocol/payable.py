@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from orderbook.book.reads.queries import TransferState, Withdrawal
+from orderbook.book.messages.queries import TransferState, WithdrawalView
 
 
-def is_payable(withdrawal: Withdrawal, safe_index: int) -> bool:
+def is_payable(withdrawal: WithdrawalView, safe_index: int) -> bool:
     """Return whether a wallet may pay out an open request.
 
     Read ``GroupMember.safe_index`` directly after the query, so that both belong to the same incarnation.
@@ -16,7 +16,7 @@ def is_payable(withdrawal: Withdrawal, safe_index: int) -> bool:
     return not withdrawal.awaits_resume and not withdrawal.frozen and index <= safe_index
 
 
-def withdrawal_document(withdrawal: Withdrawal, safe_index: int) -> dict[str, Any]:
+def withdrawal_document(withdrawal: WithdrawalView, safe_index: int) -> dict[str, Any]:
     document = withdrawal._asdict()
     del document["awaits_resume"]
     return document | {"amount": str(withdrawal.amount), "payable": is_payable(withdrawal, safe_index)}

@@ -9,7 +9,7 @@ from pydantic import Field
 from pydantic.alias_generators import to_camel
 
 from orderbook.book.messages.constants import DEFAULT_DECIMALS, MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
-from orderbook.book.rules.assets import collision, symbol_of
+from orderbook.book.messages.names import collision, symbol_of
 from orderbook.client.pair_settings import NO_LIMIT
 from orderbook.protocol import patterns
 from orderbook_operator.api.model import Model, Rule

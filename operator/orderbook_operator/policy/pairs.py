@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from orderbook.book.rules.assets import collision
+from orderbook.book.messages.names import collision
 from orderbook.client.pair_settings import SETTINGS, pair_spec
 from orderbook_operator.api.market_settings import Asset, Pair, PairFees
 from orderbook_operator.api.spec import Spec

@@ -145,7 +145,7 @@ def test_an_unfinished_market_bid_continues_with_the_balance_that_is_left():
     market = funded()
     market.sell(1, 2, at=100)
     market.sell(2, 2, at=100)
-    market.machine._book.matches_limit = 1
+    market.machine._book.batch.matches_limit = 1
     bid = order(3, Side.BID, 4, None, "bob", kind="market")
     market.do(PlaceOrder(bid), RequestWithdrawal("out", 1, "bob", "USDC", 700))
     assert market.tick(1) == ["fill 3x2 1@100", "cancelled 3 1 out_of_funds"]

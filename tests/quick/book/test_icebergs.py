@@ -63,7 +63,7 @@ def test_fill_or_kill_counts_only_displayed_quantity_but_takes_hidden_quantity_f
 def test_fill_or_kill_ends_in_its_batch_although_hidden_parts_use_up_the_matches(market):
     market.sell(2, 100, at=100, display=1)
     market.sell(3, 200, at=101)
-    market.machine._book.matches_limit = 3
+    market.machine._book.batch.matches_limit = 3
     quantities = [line.split()[-1] for line in fills(market.buy(4, 120, at=101, tif="fok"))]
     assert quantities == ["10@100", "1@100", "10@100", "1@100", "5@100", "93@100"]
     assert market.asks == [(100, 1, 1), (101, 200, 1)]

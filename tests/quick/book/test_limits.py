@@ -99,7 +99,7 @@ def test_the_later_parts_of_an_iceberg_do_not_count_for_the_taker() -> None:
 
 def test_a_rejection_in_a_busy_pair_does_not_count() -> None:
     market = limited(3)
-    market.machine._book.matches_limit = 1
+    market.machine._book.batch.matches_limit = 1
     market.sell(1, 20, at=300, display=1)
     market.buy(2, 20, at=300, trader="carol")
     assert [market.buy(3, 1, at=1)[-1] for _ in range(3)] == ["rejected 3 pair_busy"] * 3
@@ -108,7 +108,7 @@ def test_a_rejection_in_a_busy_pair_does_not_count() -> None:
 
 def test_without_a_rate_limit_a_trader_cannot_keep_a_pair_busy() -> None:
     market = Market()
-    market.machine._book.matches_limit = 1_000
+    market.machine._book.batch.matches_limit = 1_000
     market.do(*[PlaceOrder(order(None, Side.ASK, 100, 300, "alice", display=1))] * 92)
     market.buy(1, 1_000 + BUSY_MATCHES_PER_SECOND, at=300)
     while market.machine.next_deadline() is not None:
@@ -121,7 +121,7 @@ def test_without_a_rate_limit_a_trader_cannot_keep_a_pair_busy() -> None:
 
 def test_without_a_rate_limit_a_batch_counts_if_it_uses_all_its_matches() -> None:
     market = Market()
-    market.machine._book.matches_limit = 3
+    market.machine._book.batch.matches_limit = 3
     market.sell(1, 100, at=300, display=1)
     for quantity, counted in ((2, 0), (4, 3)):
         market.buy(2, quantity, at=300)
@@ -154,7 +154,7 @@ def test_an_idle_trader_is_removed() -> None:
     assert list(market.machine._book.traders) == ["bob"], "its window is open"
     market.tick(100)
     assert market.machine._book.traders == {}
-    assert market.machine._book.windows == []
+    assert market.machine._book.rate_windows == []
 
 
 def test_many_traders_are_hashed_during_their_window_and_removed_after_it() -> None:

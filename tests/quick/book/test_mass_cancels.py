@@ -203,7 +203,7 @@ def test_a_taker_that_reaches_many_pending_cancels_continues_in_the_next_entries
     bids(market, 6, trader="carol", at=299)
     market.do(CancelAll("bob"))
     market.machine._book.pending.limit = 0
-    market.machine._book.matches_limit = 2
+    market.machine._book.batch.matches_limit = 2
     assert market.sell(7, 5, at=299) == ["accepted 7 rests 0", *gone(3, 4), "continued 7 ETH/USDC 2 299 5 5 0 alice"]
     assert market.tick(0) == [*gone(5), "fill 6x7 5@299"]
 

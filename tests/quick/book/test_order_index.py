@@ -8,7 +8,7 @@ from mypy_extensions import i64
 
 from orderbook.book.messages.constants import MAX_INTEGER
 from orderbook.book.state.order_index import OrderIndex
-from orderbook.book.state.orders import LiveOrder, Trader
+from orderbook.book.state.orders import LiveOrder, TraderState
 from orderbook.book.state.pairs import Pair
 
 SIDE = Pair("A/B", 0, "1", "1", 0).bids
@@ -16,7 +16,7 @@ STEPS = [1, 3, 2**8, 2**20, 2**31 - 1, 2**32, 2**40]
 
 
 def orders(step: int) -> list[LiveOrder]:
-    trader = Trader("bob")
+    trader = TraderState("bob")
     created = [LiveOrder(SIDE, trader) for _ in range(3_000)]
     for arrival, order in enumerate(created):
         order.number, order.arrival = MAX_INTEGER - arrival * step, arrival

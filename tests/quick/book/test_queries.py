@@ -19,7 +19,7 @@ from orderbook.book import (
     TimeInForce,
     TopOfBook,
 )
-from orderbook.book.reads.queries import BookView, KeptFills, PairView
+from orderbook.book.messages.queries import BookView, KeptFills, PairView
 from support.book.market import PAIR, Market
 
 

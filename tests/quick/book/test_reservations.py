@@ -3,7 +3,7 @@
 import tracemalloc
 
 from orderbook.book.messages import constants as c
-from orderbook.book.state.orders import Trader
+from orderbook.book.state.orders import TraderState
 from orderbook.book.state.reservations import Reservations
 from orderbook.book.state.state_hash import HASH_MASK
 from support.book.market import restored
@@ -28,7 +28,7 @@ def test_the_largest_users_are_rejected_first_and_a_small_one_never():
 
 
 def test_a_reservation_counts_the_memory_that_it_uses():
-    table, trader, count = Reservations(), Trader("alice"), 2048
+    table, trader, count = Reservations(), TraderState("alice"), 2048
     digests = [trader.digest_of(str(number)) for number in range(count)]
     tracemalloc.start()
     for digest in digests:
@@ -39,7 +39,7 @@ def test_a_reservation_counts_the_memory_that_it_uses():
 
 
 def test_ids_that_share_a_bucket_in_one_process_are_spread_in_another():
-    table, trader = Reservations(), Trader("eve")
+    table, trader = Reservations(), TraderState("eve")
     for number in range(128):
         table.add(trader, (number, number), 1, 0)
     digests = [trader.digest_of(str(number)) for number in range(2000)]
@@ -49,6 +49,6 @@ def test_ids_that_share_a_bucket_in_one_process_are_spread_in_another():
 
 
 def test_the_same_digest_of_another_trader_does_not_match():
-    table, alice = Reservations(), Trader("alice")
+    table, alice = Reservations(), TraderState("alice")
     table.add(alice, (1, 2), 7, 0)
-    assert (table.find(alice, (1, 2)), table.find(Trader("eve"), (1, 2))) == (7, 0)
+    assert (table.find(alice, (1, 2)), table.find(TraderState("eve"), (1, 2))) == (7, 0)

@@ -62,7 +62,7 @@ def test_stops_start_by_fill_and_then_by_arrival_however_many_entries_that_takes
     market.buy(3, 1, at=120, trigger_price=100)
     market.buy(4, 1, at=50, trailing_ticks=5)
     market.sell(5, 1, at=500, trigger_price=91, take_profit=True)
-    market.machine._book.matches_limit = matches
+    market.machine._book.batch.matches_limit = matches
     market.buy(9, 2, at=110)
     sequence = started(market)
     while market.machine.next_deadline() is not None:
@@ -74,7 +74,7 @@ def test_stops_start_by_fill_and_then_by_arrival_however_many_entries_that_takes
 def test_triggered_stops_make_their_pair_busy_and_wait_during_a_halt():
     market = Market()
     market.buy(1, 1, at=50, trigger_price=100)
-    market.machine._book.matches_limit = 1
+    market.machine._book.batch.matches_limit = 1
     market.trade(at=100)
     assert market.in_same_entry().buy(2, 1, at=50) == ["rejected 2 pair_busy"]
     market.in_same_entry().do(HaltPair(PAIR))
@@ -149,13 +149,13 @@ def test_a_cascade_shares_one_collar_and_the_rest_of_a_market_stop_waits_for_the
     market.sell(2, 3, at=None, kind="market", trigger_price=96)
     market.sell(3, 1, at=None, kind="market", trigger_price=96, tif="ioc")
     market.do(ChangePair(PAIR, collar_bps=500))
-    market.machine._book.matches_limit = matches
+    market.machine._book.batch.matches_limit = matches
     reported = market.sell(4, 1, at=99)
     while market.machine.next_deadline() is not None:
         reported += market.tick(0)
     assert fills(reported) == ["fill 99x4 1@99", "fill 96x1 1@96"]
     assert (market.find(2).status, market.find(3).reason) == (OrderStatus.WAITING, CancelReason.MARKET_REMAINDER)
-    market.machine._book.matches_limit = 100
+    market.machine._book.batch.matches_limit = 100
     assert fills(market.trade(at=96)) == ["fill 93x2 1@93"]
     assert (market.reports[-1].execution, market.reports[-1].open) == (Execution.WAITING, 2)
 

@@ -25,7 +25,7 @@ def test_a_book_with_accounts_matches_nothing_until_its_own_resume():
     market.deposit("bob", "USDC", 1000)
     for id in (1, 2, 3):
         market.sell(id, 1, at=100)
-    market.machine._book.matches_limit = 1
+    market.machine._book.batch.matches_limit = 1
     market.buy(4, 2, at=100)
     market.take_over()
     market.do(Resume())

@@ -16,7 +16,7 @@ def asks(count: int, limit: int = 2) -> Market:
     market = Market(PAIR, OTHER)
     for id in range(1, count + 1):
         market.sell(id, 1, at=300)
-    market.machine._book.matches_limit = limit
+    market.machine._book.batch.matches_limit = limit
     return market
 
 

@@ -12,7 +12,7 @@ from aiohttp.test_utils import RawTestServer, TestServer
 from typer.testing import CliRunner
 
 from orderbook.book import OrderState
-from orderbook.book.reads.queries import PairView
+from orderbook.book.messages.queries import PairView
 from orderbook.cli import app
 from support.cli.run import run
 

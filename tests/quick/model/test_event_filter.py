@@ -26,7 +26,7 @@ READERS = [("root", Role.ADMIN), *((name, Role.WRITER) for name in ("bob", LONG_
 def events_with_unusual_names() -> Iterator[Sequence[RawEvent]]:
     random, market = Random(1), Market(PAIR, "BTC/USDC")
     machine, context = market.machine, market.context
-    machine._book.matches_limit = 5
+    machine._book.batch.matches_limit = 5
     for _ in range(300):
         context.index += 1
         context.now_ms = context.elapsed_ms = context.now_ms + 30

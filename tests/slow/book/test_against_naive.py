@@ -52,11 +52,11 @@ def test_orders_that_take_many_entries_trade_as_in_one(limit: int, flow: list[tu
         if row[0] == 1 and row[8] == 3:
             continue
         market.context.now_ms += waited
-        market.machine._book.matches_limit = limit
+        market.machine._book.batch.matches_limit = limit
         reported = market.rows(row)
         while market.machine._book.unfinished:
             market.machine = restored(market.machine)
-            market.machine._book.matches_limit = limit
+            market.machine._book.batch.matches_limit = limit
             reported += market.tick(market.context.now_ms)
         expected = naive.run(row, market.context.now_ms)
         assert _without_rest(reported) == _without_rest(expected)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from orderbook.book import FORM, Deposit, OpenOrders, OrderBook, PlaceOrder, Side, Suspend, Traders
-from orderbook.book.reads.lists import MAX_PAGE
+from orderbook.book.messages.queries import MAX_PAGE
 from support.book.market import Market, order
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]

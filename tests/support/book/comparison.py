@@ -41,7 +41,7 @@ class Comparison:
         self._assigned: set[tuple[str, int]] = set()  # the pair of a trade or "" for an order, and the id
 
     def _bounded(self, engine: OrderBook) -> OrderBook:
-        engine._book.matches_limit, engine._book.pending.limit = self._bounds
+        engine._book.batch.matches_limit, engine._book.pending.limit = self._bounds
         return engine
 
     def restore(self) -> None:

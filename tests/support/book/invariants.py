@@ -38,7 +38,7 @@ def check_structure(machine: OrderBook) -> None:
     found += _check_stops(book, index)
     assert {order.number: order.arrival for order in found} == {order.number: order.arrival for order in index}
     assert len(book.orders) == len(index) == len({order.arrival for order in index})
-    assert book.orders_hash == sum(order.mixed() for order in found) & HASH_MASK, "the hash matches the orders"
+    assert book.orders_hash == sum(order.state_hash() for order in found) & HASH_MASK, "the hash matches the orders"
     _check_traders(book)
     assert {name for name, trader in book.traders.items() if trader.is_suspended} == set(book.suspensions.by_trader)
     _check_sessions(book)
@@ -70,8 +70,8 @@ def _check_stops(book: Any, index: list[Any]) -> list[Any]:
 
 
 def _check_finished(book: Any, index: list[Any]) -> None:
-    kept = [order for trader in book.keepers for order in kept_orders(book, trader)]
-    assert len(kept) == book.finished == sum(trader.finished for trader in book.traders.values())
+    kept = [order for trader in book.kept.traders for order in kept_orders(book, trader)]
+    assert len(kept) == book.kept.count == sum(trader.finished for trader in book.traders.values())
     names = {
         (order.trader.name, name): order
         for order in (*kept, *index)

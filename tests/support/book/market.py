@@ -174,7 +174,7 @@ class RestartingMarket(Market):
         old, self.machine = self.machine, restored(self.machine)
         assert self.machine.state_hash == old.state_hash
         check_structure(self.machine)
-        self.machine._book.matches_limit = old._book.matches_limit
+        self.machine._book.batch.matches_limit = old._book.batch.matches_limit
         self.machine._book.pending.limit = old._book.pending.limit
         return checked
 

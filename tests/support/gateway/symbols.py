@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orderbook.addons.binance.symbols import Symbols
-from orderbook.book.reads.queries import PairView
+from orderbook.book.messages.queries import PairView
 
 PAIR = PairView(
     "ETH/USDC", "0.05", "0.001", fills_kept=1000, max_quantity=10**6, min_price=2, max_price=10**6, halted=False,

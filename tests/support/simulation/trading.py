@@ -83,7 +83,7 @@ class SteppingBook(OrderBook):
         self._limit_steps()
 
     def _limit_steps(self) -> None:
-        self._book.pending.limit = self._book.matches_limit = STEP
+        self._book.pending.limit = self._book.batch.matches_limit = STEP
 
 
 class MalformedCommand(NamedTuple):

@@ -17,7 +17,7 @@ from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.symbols import Symbol
 from orderbook.book import Balances, FindOrder, FindSuspension, Orders, OrderState
 from orderbook.book.messages.constants import MAX_INTEGER
-from orderbook.book.reads.queries import AccountView
+from orderbook.book.messages.queries import AccountView
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import MILLIONTH, Step

@@ -10,8 +10,8 @@ from fractions import Fraction
 from orderbook.addons.binance.errors import Code, SpotError, filter_failure
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.book.messages.constants import MAX_AMOUNT, MAX_ICEBERG_PARTS
-from orderbook.book.reads.queries import PairView
-from orderbook.book.rules.assets import symbol_of
+from orderbook.book.messages.names import symbol_of
+from orderbook.book.messages.queries import PairView
 from orderbook.client.backend import Document
 from orderbook.client.pairs import MILLIONTH, Listing, Step
 

@@ -18,8 +18,8 @@ from msgspec.structs import asdict, replace
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.enums import Execution, Side
 from orderbook.book.messages.events import Accepted, Amended, Cancelled, Expired, Fill, Report, Transferred
+from orderbook.book.messages.queries import AssetView, PairView
 from orderbook.book.messages.raw_events import position_of, typed
-from orderbook.book.reads.queries import AssetView, PairView
 from orderbook.protocol.candles import NO_TRADES, SECOND, STORED, Candle
 from orderbook.protocol.feed_frames import Audited
 from raftgroup.state_machine import RawEvent

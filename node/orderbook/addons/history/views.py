@@ -14,7 +14,7 @@ from sqlalchemy import Connection, text
 
 from orderbook.addons.history.database import ASSETS, PAIRS, store
 from orderbook.addons.history.records import Definition
-from orderbook.book.reads.queries import AssetView
+from orderbook.book.messages.queries import AssetView
 from orderbook.protocol.candles import END_OF_TIME
 
 _LAST_MS = 253_402_300_799_999  # the end of the year 9999; a later time from a client would fail the whole query

@@ -9,7 +9,7 @@ from typing import Protocol, Self
 
 from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS, Decision, Population, Quote, Terms
 from orderbook.book import Assets, Balances, CommandResult, Pairs, PlaceOrder, RejectReason, TopOfBook
-from orderbook.book.reads.queries import PairView
+from orderbook.book.messages.queries import PairView
 from orderbook.client.errors import CommandRejected, NotAuthorized, OutcomeUnknown, Unavailable
 from orderbook.client.trading import AsyncTrading
 

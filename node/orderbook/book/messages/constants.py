@@ -67,10 +67,10 @@ DETAILS_BYTES: Final = 300  # for the details of an order,
 RESERVED_BYTES: Final = 56  # for a reserved client order id,
 ITEM_BYTES: Final = 100  # for an item of a mailbox, besides its bytes,
 BALANCE_BYTES: Final = 24  # and for each asset of an account
-ROOM_PER_FINISHED: Final = 4096  # bytes of the book's memory limit that allow one finished order,
-ROOM_PER_RESERVED: Final = 128  # one reserved client order id,
-ROOM_PER_REFERENCE: Final = 128  # one reference of a transfer,
-ROOM_PER_WITHDRAWAL: Final = 8192  # and one open request for a withdrawal
+CAPACITY_PER_FINISHED: Final = 4096  # bytes of the book's memory limit that allow one finished order,
+CAPACITY_PER_RESERVED: Final = 128  # one reserved client order id,
+CAPACITY_PER_REFERENCE: Final = 128  # one reference of a transfer,
+CAPACITY_PER_WITHDRAWAL: Final = 8192  # and one open request for a withdrawal
 
 # Work
 EXPIRIES_PER_BATCH: Final = 1000

@@ -1,4 +1,4 @@
-"""Queries for the traders and the open orders of the whole venue, one ``Page`` at a time.
+"""Answer the queries for the traders and the open orders of the whole venue, one ``Page`` at a time.
 
 Both lists are sorted by the name of the trader. A cursor is a position in this order, so it is valid on every node, and
 after its trader or order has gone. The pages together have each row that existed all the time. An order that gets a new
@@ -14,59 +14,13 @@ from collections.abc import Iterable, Iterator
 from itertools import takewhile
 from typing import Any, NamedTuple
 
-from orderbook.book.reads.order_state import state_of
-from orderbook.book.reads.queries import BalanceView, balances_of, checked_limit
+from orderbook.book.messages.queries import ORDER_CURSOR, OpenOrders, Page, Traders, TraderView, checked_limit
+from orderbook.book.reads.queries import balances_of, state_of
 from orderbook.book.state.book import Book
-from orderbook.book.state.orders import LiveOrder, Trader
-from orderbook.book.state.restrictions import Suspension
+from orderbook.book.state.orders import LiveOrder, TraderState
 
-MAX_PAGE = 1000  # rows that a node returns at a time
 STEPS = 4000
-ORDER_CURSOR = r"^(0|[1-9][0-9]{0,15}),(0|[1-9][0-9]{0,15}),"  # see ``_Position``
 _SORTED_PER_PAGE = 1000
-
-
-class Traders(NamedTuple):
-    """Get a Page of TraderView: all traders with an account, orders, limits or a suspension.
-
-    ``prefix`` selects by the start of the name, ``suspended`` only suspended traders, and ``asset`` only its owners.
-    ``after`` is the ``next`` of the previous page, or any name.
-    """
-
-    prefix: str = ""
-    suspended: bool = False
-    asset: str | None = None
-    limit: int | None = None
-    after: str = ""
-
-
-class OpenOrders(NamedTuple):
-    """Get a Page of OrderState: the open orders and waiting stops of all traders, each trader's by arrival.
-
-    ``prefix`` is as for ``Traders``. ``after`` is the ``next`` of the previous page.
-    """
-
-    prefix: str = ""
-    pair: str | None = None
-    limit: int | None = None
-    after: str = ""
-
-
-class Page(NamedTuple):
-    """``next`` is None at the end of the list. It equals ``after`` while the node is still sorting names."""
-
-    rows: list[Any]
-    next: str | None
-
-
-class TraderView(NamedTuple):
-    """``open_orders`` includes waiting stops. ``balances`` are those that are not 0, sorted by asset."""
-
-    trader: str
-    has_account: bool
-    open_orders: int
-    suspension: Suspension | None
-    balances: list[BalanceView]
 
 
 class _Position(NamedTuple):
@@ -92,7 +46,7 @@ def page_of(book: Book, query: Traders | OpenOrders) -> Page:
     return _open_orders(book, query, limit)
 
 
-def _from(book: Book, names: Any, first: str, prefix: str) -> Iterator[Trader]:
+def _from(book: Book, names: Any, first: str, prefix: str) -> Iterator[TraderState]:
     following: Iterable[str] = names.irange(max(first, prefix))
     return (book.traders[name] for name in takewhile(lambda name: name.startswith(prefix), following))
 
@@ -105,7 +59,7 @@ def _traders(book: Book, names: Any, query: Traders, limit: int) -> Page:
         if len(rows) == limit or steps >= STEPS:
             return Page(rows, last)
         steps, last = steps + 1, trader.name
-        if query.asset is None or (wanted is not None and any(trader.balance(wanted.place))):
+        if query.asset is None or (wanted is not None and any(trader.balance(wanted.index))):
             steps += int(trader.count_assets())
             state = (trader.has_account, trader.open_orders, book.suspensions.by_trader.get(trader.name))
             rows.append(TraderView(trader.name, *state, balances_of(trader, assets)))
@@ -130,7 +84,7 @@ def _open_orders(book: Book, query: OpenOrders, limit: int) -> Page:
     return Page(rows, None)
 
 
-def _following(book: Book, trader: Trader, id: int, arrival: int) -> LiveOrder | None:
+def _following(book: Book, trader: TraderState, id: int, arrival: int) -> LiveOrder | None:
     """Return the order after the one of a position. If that has gone or moved, return the trader's first one."""
     known = book.orders.get(id)
     if known is not None and known.trader is trader and known.arrival <= arrival:

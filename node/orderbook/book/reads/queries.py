@@ -1,342 +1,79 @@
-"""Queries of the book and their results."""
+"""Answer the queries of ``messages.queries`` and ``messages.mailbox_items``, except for the two of ``lists``."""
 
 from __future__ import annotations
 
 from itertools import islice
-from struct import Struct
-from typing import Any, NamedTuple
+from typing import Any
 
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.enums import (
+    CancelReason,
+    OrderStatus,
+    OrderType,
+    SelfTrade,
+    Side,
+    TimeInForce,
     TransferStatus,
     TransferType,
 )
+from orderbook.book.messages.mailbox_items import (
+    PAGE_ITEMS,
+    Mailboxes,
+    MailboxItems,
+    MailboxPage,
+    MailboxView,
+    PackedItems,
+    typed_item,
+)
+from orderbook.book.messages.order_state import OrderState
+from orderbook.book.messages.queries import (
+    AccountView,
+    Assets,
+    AssetView,
+    Balances,
+    BalanceView,
+    BookView,
+    BrokenLaws,
+    Expiries,
+    ExpiriesView,
+    Fills,
+    FillsView,
+    FindOrder,
+    FindSuspension,
+    FindTransfer,
+    FinishedOrders,
+    HasAccount,
+    KeptFills,
+    Limits,
+    LimitsView,
+    MemoryUsed,
+    OrderCount,
+    Orders,
+    PackedLevels,
+    Pairs,
+    PairStatistics,
+    PairView,
+    References,
+    ReferencesView,
+    SideStatistics,
+    Statistics,
+    TopOfBook,
+    TransferState,
+    Withdrawals,
+    WithdrawalView,
+    checked_limit,
+)
 from orderbook.book.messages.raw_events import typed
-from orderbook.book.reads.order_state import state_of
 from orderbook.book.rules.accounts import broken_laws
 from orderbook.book.rules.finished import find_kept, kept_orders
 from orderbook.book.rules.order_reader import is_client_order_id
 from orderbook.book.rules.transfers import is_reference, reference_limit
 from orderbook.book.state.book import Book
-from orderbook.book.state.ledger import Asset, Request
-from orderbook.book.state.orders import LiveOrder, Trader
+from orderbook.book.state.ledger import Asset, Withdrawal
+from orderbook.book.state.mailboxes import Mailbox
+from orderbook.book.state.orders import Details, LiveOrder, TraderState, Trigger
 from orderbook.book.state.pairs import BookSide, FillRing, Pair
 from orderbook.book.state.references import status_of, time_of, type_of
-from raftgroup.state_machine import RawEvent
-
-PACKED_LEVEL = Struct(">qqq")  # price, quantity, orders
-
-
-class TopOfBook(NamedTuple):
-    """Get the best ``depth`` levels of both sides as a BookView, or None for an unknown pair.
-
-    The caller must limit ``depth`` for untrusted clients.
-    """
-
-    pair: str
-    depth: int = 1
-
-
-class PackedLevels(NamedTuple):
-    """Get (pair, bids, asks) for one or all pairs. A side is bytes: a ``PACKED_LEVEL`` for each level, best first.
-
-    For a deep book this is much faster than ``TopOfBook``, because it creates no objects for the levels.
-    """
-
-    pair: str | None = None
-
-
-class Fills(NamedTuple):
-    """Get the kept fills of one or all pairs after the sequence ``since``, as a list of Fill, oldest first."""
-
-    pair: str | None = None
-    since: tuple[int, int] | None = None
-
-
-class KeptFills(NamedTuple):
-    """Get the same fills as ``Fills`` as a FillsView, which includes the traders and reports gaps."""
-
-    pair: str | None = None
-    since: tuple[int, int] | None = None
-
-
-class OrderCount(NamedTuple):
-    """Get the number of open orders, without waiting stops."""
-
-
-class Orders(NamedTuple):
-    """Get a trader's open orders and waiting stops in one or all pairs, as a list of OrderState sorted by arrival.
-
-    ``limit`` is the maximum number, from 1. ``after`` is (id, arrival) of the last order of the previous page. It stays
-    valid if that order is moved or removed.
-    """
-
-    trader: str
-    pair: str | None = None
-    limit: int | None = None
-    after: tuple[int, int] | None = None
-
-
-class FindOrder(NamedTuple):
-    """Get an open or finished order of a trader as an OrderState, or None. A string is a client order id.
-
-    If a client order id is only reserved, the answer is the id of its order.
-    Without ``trader``, a number is searched among the finished orders of all traders, which takes milliseconds.
-    """
-
-    id: int | str
-    trader: str = ""
-
-
-class FinishedOrders(NamedTuple):
-    """Get the kept finished orders of a trader in one or all pairs, as a list of OrderState, the last one first."""
-
-    trader: str
-    pair: str | None = None
-    limit: int | None = None
-
-
-class Assets(NamedTuple):
-    """Get all assets as a list of AssetView, or None if the book has no accounts."""
-
-
-class Balances(NamedTuple):
-    """Get the account of a trader as an AccountView, or None if the book has no accounts."""
-
-    trader: str
-
-
-class HasAccount(NamedTuple):
-    """Get whether a trader has an account, or None if the book has no accounts. That for fees always counts."""
-
-    trader: str
-
-
-class Withdrawals(NamedTuple):
-    """Get the open requests of one or all traders as a list of Withdrawal, oldest first.
-
-    ``limit`` is the maximum number, from 1. ``after`` is the sequence of the last request of the previous page.
-    """
-
-    trader: str = ""
-    limit: int | None = None
-    after: tuple[int, int] | None = None
-
-
-class FindTransfer(NamedTuple):
-    """Get a TransferState, or None if the reference is unknown or forgotten."""
-
-    reference: str
-
-
-class FindSuspension(NamedTuple):
-    """Get the Suspension of a trader, or None."""
-
-    trader: str
-
-
-class References(NamedTuple):
-    """Get a ReferencesView."""
-
-
-class BrokenLaws(NamedTuple):
-    """Check the laws of accounts, and get a list with a sentence for each violation. This visits every open order."""
-
-
-class Pairs(NamedTuple):
-    """Get all pairs as a list of PairView, in the order of their definition. Delisted ones are included."""
-
-
-class Limits(NamedTuple):
-    """Get the limits of a trader, or the default limits, as a LimitsView."""
-
-    trader: str = ""
-
-
-class Expiries(NamedTuple):
-    """Get an ExpiriesView of the resting orders that have an expiry."""
-
-
-class MemoryUsed(NamedTuple):
-    """Get the used fraction of the book's memory. At 1 or more, new resting orders are rejected."""
-
-
-Query = (
-    TopOfBook | PackedLevels | Fills | KeptFills | OrderCount | Orders | Pairs | Limits | Expiries | MemoryUsed
-    | FindOrder | FinishedOrders | Assets | Balances | Withdrawals | FindTransfer | References | BrokenLaws
-    | HasAccount
-    | FindSuspension
-)  # fmt: skip
-
-
-class BookView(NamedTuple):
-    """Levels are (price, quantity, orders), best first."""
-
-    pair: str
-    bids: list[tuple[int, int, int]]
-    asks: list[tuple[int, int, int]]
-
-
-class FillsView(NamedTuple):
-    """``fills`` are (log index, ordinal, event), oldest first.
-
-    ``gap`` is True if fills after ``since`` may have been dropped. It can be a false alarm if all kept fills of a pair
-    are newer than ``since``, because the sequence of the last dropped fill is unknown.
-    """
-
-    fills: list[tuple[int, int, RawEvent]]
-    gap: bool
-
-
-class PairView(NamedTuple):
-    pair: str
-    tick: str
-    lot: str
-    fills_kept: int
-    max_quantity: int
-    min_price: int
-    max_price: int
-    halted: bool
-    max_value: int = 0
-    collar_bps: int = 0
-    reference_price: int = 0
-    maker_fee: int = 0
-    taker_fee: int = 0
-    min_quantity: int = 0
-    min_value: int = 0
-    prevent_self_trade: bool = False
-    last_price: int = 0
-    base_units: int = 1  # in a lot
-    quote_units: int = 1  # in a tick times a lot
-    delisted: bool = False
-    revision: int = 0
-
-
-class AssetView(NamedTuple):
-    """``supply`` is deposits minus settled withdrawals."""
-
-    asset: str
-    decimals: int
-    supply: int
-
-
-class BalanceView(NamedTuple):
-    asset: str
-    decimals: int
-    free: int
-    held: int
-
-
-class AccountView(NamedTuple):
-    """``balances`` are those that are not 0, sorted by asset."""
-
-    trader: str
-    balances: list[BalanceView]
-
-
-class Withdrawal(NamedTuple):
-    """An open request. ``sequence`` is that of its first event, and ``awaits_resume`` is the state of the book.
-
-    ``frozen`` is True while the withdrawals of the trader are frozen.
-    """
-
-    reference: str
-    trader: str
-    asset: str
-    amount: int
-    time_ms: int
-    sequence: tuple[int, int]
-    awaits_resume: bool
-    frozen: bool
-
-
-class TransferState(NamedTuple):
-    """``withdrawal`` is the open request while the status is HELD. Of other transfers, the book keeps only this."""
-
-    reference: str
-    type: TransferType
-    status: TransferStatus
-    time_ms: int
-    withdrawal: Withdrawal | None
-
-
-class ReferencesView(NamedTuple):
-    """``count`` includes the open withdrawals. ``horizon_ms`` is the newest time that was forgotten, or 0."""
-
-    count: int  # type: ignore[assignment]  # hides a method of tuples
-    limit: int
-    horizon_ms: int
-    open_withdrawals: int
-
-
-class LimitsView(NamedTuple):
-    """0 means unlimited. ``halted`` is the kill switch."""
-
-    max_open_orders: int
-    rate_commands: int
-    rate_window_ms: int
-    halted: bool
-    max_stops: int = 0
-    finished_kept: int = c.DEFAULT_FINISHED_KEPT
-    has_timer: bool = False
-    reference_days: int = c.DEFAULT_REFERENCE_DAYS
-    awaits_resume: bool = False
-
-
-class ExpiriesView(NamedTuple):
-    """The number of resting orders with an expiry, and the earliest expiry or None."""
-
-    orders: int
-    first_ms: int | None
-
-
-class SideStatistics(NamedTuple):
-    """Orders by outcome since this process started, followed by the present contents of the side.
-
-    ``best`` is 0 if the side is empty.
-    """
-
-    accepted: int
-    filled: int
-    cancelled: int
-    expired: int
-    amended: int
-    rejected: int
-    orders: int
-    levels: int
-    quantity: int
-    best: int
-
-
-class PairStatistics(NamedTuple):
-    pair: str
-    bids: SideStatistics
-    asks: SideStatistics
-    fills: int
-    traded: int
-    stops: int = 0  # waiting now
-    triggered: int = 0
-
-
-class Statistics(NamedTuple):
-    """Counters for metrics. ``rejected`` is indexed by code, and includes commands without a known pair.
-
-    ``size`` is the approximate memory of the book in bytes, and ``room`` is its limit.
-    """
-
-    pairs: list[PairStatistics]
-    rejected: list[int]
-    orders: int
-    traders: int
-    size: int
-    room: int
-    finished: int  # kept orders
-    reserved: int  # client order ids of finished orders
-    references: ReferencesView
-    awaits_resume: bool
-    mailboxes: int
-    mailbox_bytes: int
-    unsent_items_dropped: int
 
 
 def answer(book: Book, query: Any) -> Any:
@@ -376,7 +113,11 @@ def answer(book: Book, query: Any) -> Any:
     if isinstance(query, Expiries):
         return ExpiriesView(len(book.expiries), book.first_expiry())
     if isinstance(query, MemoryUsed):
-        return int(book.size) / int(book.room) if book.room else 0.0  # unknown before the first entry
+        return int(book.size) / int(book.capacity) if book.capacity else 0.0  # unknown before the first entry
+    if isinstance(query, Mailboxes):
+        return _mailboxes(book, query.trader)
+    if isinstance(query, MailboxItems):
+        return _mailbox_page(book, query)
     raise ValueError(f"unknown query of the order book: {query!r}")
 
 
@@ -394,7 +135,7 @@ def statistics(book: Book) -> Statistics:
         for pair in book.pairs.values()
         if not pair.is_delisted
     ]
-    memory = (book.size, book.room, book.finished, book.reserved.count, _references(book))
+    memory = (book.size, book.capacity, book.kept.count, book.reserved.count, _references(book))
     counts = (list(book.rejected), _count_orders(book), len(book.traders))
     table = book.mailboxes
     return Statistics._make(
@@ -419,43 +160,43 @@ def _about_accounts(book: Book, query: Assets | Balances | HasAccount | BrokenLa
     return AccountView(query.trader, balances_of(book.trader_named(query.trader), assets))
 
 
-def balances_of(trader: Trader, assets: list[Asset]) -> list[BalanceView]:
+def balances_of(trader: TraderState, assets: list[Asset]) -> list[BalanceView]:
     """Return the balances that are not 0, sorted by asset. ``assets`` are all those of the book."""
     counted = assets[: trader.count_assets()]
-    views = (BalanceView(asset.name, asset.decimals, *trader.balance(asset.place)) for asset in counted)
+    views = (BalanceView(asset.name, asset.decimals, *trader.balance(asset.index)) for asset in counted)
     return sorted(view for view in views if view.free or view.held)
 
 
 def _references(book: Book) -> ReferencesView:
     ledger = book.ledger
     count, horizon = ledger.count_references(), ledger.references.horizon
-    return ReferencesView(count, reference_limit(book), horizon, len(ledger.requests))
+    return ReferencesView(count, reference_limit(book), horizon, len(ledger.withdrawals))
 
 
-def _withdrawals(book: Book, query: Withdrawals) -> list[Withdrawal]:
+def _withdrawals(book: Book, query: Withdrawals) -> list[WithdrawalView]:
     ledger, (index, ordinal) = book.ledger, query.after or (0, -1)
     if query.trader:
-        own = ledger.requests_of.get(query.trader, [])
-        requests = (request for request in own if (request.log_index, request.ordinal) > (index, ordinal))
+        own = ledger.withdrawals_of.get(query.trader, [])
+        found = (each for each in own if (each.log_index, each.ordinal) > (index, ordinal))
     else:
-        requests = (ledger.requests[reference] for _, _, reference in ledger.sequences.irange((index, ordinal + 1)))
-    return [_withdrawal(book, request) for request in islice(requests, checked_limit(query.limit))]
+        found = (ledger.withdrawals[reference] for _, _, reference in ledger.sequences.irange((index, ordinal + 1)))
+    return [_withdrawal(book, withdrawal) for withdrawal in islice(found, checked_limit(query.limit))]
 
 
-def _withdrawal(book: Book, request: Request) -> Withdrawal:
-    reference, trader, asset, amount, index, ordinal, record = request
+def _withdrawal(book: Book, withdrawal: Withdrawal) -> WithdrawalView:
+    reference, trader, asset, amount, index, ordinal, record = withdrawal
     obstacles = (book.awaits_resume, book.suspensions.is_frozen(trader))
-    return Withdrawal(reference, trader, asset, amount, time_of(record), (index, ordinal), *obstacles)
+    return WithdrawalView(reference, trader, asset, amount, time_of(record), (index, ordinal), *obstacles)
 
 
 def _find_transfer(book: Book, reference: str) -> TransferState | None:
     record = book.ledger.find(reference) if is_reference(reference) else None
     if record is None:
         return None
-    request = book.ledger.requests.get(reference)
+    withdrawal = book.ledger.withdrawals.get(reference)
     type, status = TransferType.of(type_of(record)), TransferStatus.of(status_of(record))
     return TransferState(
-        reference, type, status, time_of(record), None if request is None else _withdrawal(book, request)
+        reference, type, status, time_of(record), None if withdrawal is None else _withdrawal(book, withdrawal)
     )
 
 
@@ -503,12 +244,6 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
     return (last_index, last_ordinal + 1) < (index, ordinal)
 
 
-def checked_limit(limit: int | None) -> int:
-    if limit is not None and (type(limit) is not int or limit < 1):
-        raise ValueError(f"limit must be an integer from 1, not {limit!r}")
-    return c.MAX_INTEGER if limit is None else min(limit, c.MAX_INTEGER)
-
-
 def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
     limit = checked_limit(query.limit)
     if isinstance(query, FinishedOrders):
@@ -518,6 +253,47 @@ def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
     if after is not None and [*map(_is_positive, after)] != [True, True]:
         raise ValueError(f"after must be (id, arrival), integers from 1 to {c.MAX_INTEGER}, not {after!r}")
     return book.orders_of(query.trader, query.pair, after, limit)
+
+
+def state_of(order: LiveOrder) -> OrderState[int]:
+    details = order.details or Details()
+    trigger = details.trigger or Trigger(False, False, 0, 0, 0, 0)
+    quantity, open = order.reported()
+    filled = order.filled()
+    return OrderState(
+        id=order.number,
+        pair=order.side.pair.name,
+        side=Side.of(order.side.code),
+        price=order.limit_price() or None,
+        quantity=quantity,
+        open=open,
+        trader=order.trader.name,
+        time_in_force=TimeInForce.of(order.time_in_force),
+        expires=None if order.expiry == c.NEVER else order.expiry,
+        post_only=order.post_only,
+        arrival=order.arrival,
+        type=OrderType.of(order.kind),
+        self_trade=SelfTrade.of(order.self_trade),
+        status=OrderStatus.of(order.status),
+        reason=CancelReason.of(order.reason) if order.reason else None,
+        filled=filled,
+        value=order.value,
+        average_price=int(order.value) / (int(filled) * int(order.side.pair.quote_units)) if filled else None,
+        fee=details.fee,
+        created_ms=order.created,
+        updated_ms=order.updated,
+        client_order_id=details.client_order_id,
+        display=details.display or None,
+        funds=details.funds or None,
+        worst_price=details.worst_price or None,
+        trigger_price=trigger.price or None,
+        take_profit=trigger.take_profit,
+        trailing_ticks=trigger.ticks or None,
+        trailing_bps=trigger.points or None,
+        activation_price=trigger.activation or None,
+        linked_order_id=details.linked_id or None,
+        client_list_id=details.client_list_id,
+    )
 
 
 def _is_current(book: Book, order: LiveOrder) -> bool:
@@ -536,7 +312,7 @@ def _find_order(book: Book, query: FindOrder) -> LiveOrder | int | None:
     order = book.orders.get(query.id)
     if order is not None and query.trader in ("", order.trader.name):
         return order
-    return find_kept(book, [trader] if query.trader else list(book.keepers), query.id)
+    return find_kept(book, [trader] if query.trader else list(book.kept.traders), query.id)
 
 
 def _is_positive(value: object) -> bool:
@@ -556,12 +332,12 @@ def _limits(book: Book, name: str) -> LimitsView:
         return own if own >= 0 else common
 
     return LimitsView(
-        chosen(trader.max_open_orders, book.max_open_orders),
-        chosen(trader.rate_commands, book.rate_commands),
-        chosen(trader.rate_window_ms, book.rate_window_ms),
+        chosen(trader.max_open_orders, book.defaults.max_open_orders),
+        chosen(trader.rate_commands, book.defaults.rate_commands),
+        chosen(trader.rate_window_ms, book.defaults.rate_window_ms),
         book.is_halted,
-        chosen(trader.max_stops, book.max_stops),
-        book.finished_kept,
+        chosen(trader.max_stops, book.defaults.max_stops),
+        book.kept.most_of_one,
         trader.deadline != 0,
         book.ledger.reference_days,
         book.awaits_resume,
@@ -572,3 +348,25 @@ def _side_statistics(side: BookSide) -> SideStatistics:
     counts = (side.accepted, side.filled, side.cancelled, side.expired, side.amended, side.rejected)
     best = 0 if side.best is None else side.best.price
     return SideStatistics(*counts, side.open_orders, len(side.levels), side.volume, best)
+
+
+def _mailboxes(book: Book, trader: str) -> list[MailboxView]:
+    chosen = book.mailboxes.of_trader(trader) if trader else book.mailboxes.by_key.values()
+    return [_mailbox_view(mailbox, book.recovery()) for mailbox in chosen]
+
+
+def _mailbox_view(mailbox: Mailbox, recovery: int) -> MailboxView:
+    state = (mailbox.with_reports, mailbox.owner != 0, mailbox.needs_reset(recovery))
+    numbers = (mailbox.next_in, mailbox.next_out, mailbox.sent, mailbox.first)
+    return MailboxView(mailbox.trader, mailbox.name, *state, *numbers, mailbox.size)
+
+
+def _mailbox_page(book: Book, query: MailboxItems) -> MailboxPage | None:
+    mailbox = book.mailboxes.by_key.get((query.trader, query.name))
+    if mailbox is None:
+        return None
+    start = max(query.start, mailbox.first)
+    at = mailbox.dropped + start - mailbox.first
+    packed = mailbox.items[at : at + PAGE_ITEMS]
+    items = packed if isinstance(query, PackedItems) else [typed_item(*each) for each in enumerate(packed, start)]
+    return MailboxPage(items, mailbox.first, mailbox.next_out, mailbox.attached_index)

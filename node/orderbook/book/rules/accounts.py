@@ -13,12 +13,12 @@ from mypy_extensions import i64
 from orderbook.book.messages import constants as c
 from orderbook.book.state.amounts import capped_sum, fee_of, product
 from orderbook.book.state.book import Book
-from orderbook.book.state.orders import LiveOrder, Trader
+from orderbook.book.state.orders import LiveOrder, TraderState
 from orderbook.book.state.pairs import maker_rate, taker_rate
 
 
-def change_balance(book: Book, trader: Trader, asset: i64, free: i64, held: i64) -> None:
-    """Add to both parts of a trader's balance of the asset with this place."""
+def change_balance(book: Book, trader: TraderState, asset: i64, free: i64, held: i64) -> None:
+    """Add to both parts of a trader's balance of the asset with this index."""
     if asset >= trader.count_assets():
         _extend_account(book, trader, asset)
     trader.balances[3 * asset] += free
@@ -27,13 +27,13 @@ def change_balance(book: Book, trader: Trader, asset: i64, free: i64, held: i64)
         book.touch(trader)
 
 
-def open_account(book: Book, trader: Trader) -> None:
+def open_account(book: Book, trader: TraderState) -> None:
     trader.has_account = True
     book.touch(trader)
     book.directory.catch_up(2)  # this name, and one that was dropped
 
 
-def _extend_account(book: Book, trader: Trader, asset: i64) -> None:
+def _extend_account(book: Book, trader: TraderState, asset: i64) -> None:
     if not trader.has_account:
         open_account(book, trader)
     while trader.count_assets() <= asset:
@@ -41,7 +41,7 @@ def _extend_account(book: Book, trader: Trader, asset: i64) -> None:
         book.size += c.BALANCE_BYTES
 
 
-def shrink_if_empty(book: Book, trader: Trader) -> None:
+def shrink_if_empty(book: Book, trader: TraderState) -> None:
     """Free the memory of a trader's balances if all are 0. This drops its carries, each of less than a unit."""
     for asset in range(trader.count_assets()):
         free, held = trader.balance(asset)
@@ -121,10 +121,10 @@ def broken_laws(book: Book) -> list[str]:
     needs = _sum_needs(book)
     broken: list[str] = []
     for trader in book.traders.values():
-        for place, needed in enumerate(needs[trader.name]):
-            free, held = trader.balance(place)
-            name = assets[place].name
-            totals[place] += int(free) + int(held)
+        for index, needed in enumerate(needs[trader.name]):
+            free, held = trader.balance(index)
+            name = assets[index].name
+            totals[index] += int(free) + int(held)
             if free < 0 or held < 0:
                 broken.append(f"{trader.name} has a negative balance of {name}: {free} free, {held} held")
             if int(held) != needed:
@@ -136,12 +136,12 @@ def broken_laws(book: Book) -> list[str]:
 
 
 def _sum_needs(book: Book) -> dict[str, list[int]]:
-    """Return what the open orders and withdrawals need, by trader and by the place of the asset."""
+    """Return what the open orders and withdrawals need, by trader and by the index of the asset."""
     needs = {name: [0] * trader.count_assets() for name, trader in book.traders.items()}
     for orders in book.orders.in_groups():
         for order in orders:
             if not order.pays_per_fill():  # such an order can outlast its account
                 needs[order.trader.name][order.side.gives] += int(need(order))
-    for request in book.ledger.requests.values():
-        needs[request.trader][book.ledger.assets[request.asset].place] += request.amount
+    for withdrawal in book.ledger.withdrawals.values():
+        needs[withdrawal.trader][book.ledger.assets[withdrawal.asset].index] += withdrawal.amount
     return needs

@@ -24,23 +24,22 @@ from mypy_extensions import i64
 
 from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
+from orderbook.book.messages.names import collision, is_pair_name
+from orderbook.book.messages.queries import Suspension
 from orderbook.book.rules.assets import (
     asset_collision,
-    collision,
     connect_assets,
     define_asset,
     enable_accounts,
-    is_asset_name,
     open_or_close_account,
 )
 from orderbook.book.rules.mass_cancel import cancel_of_trader, clear_pair
 from orderbook.book.rules.transfers import decide_withdrawal, start_transfer
 from orderbook.book.state.book import Book
 from orderbook.book.state.command_reader import ABSENT, NO, YES, CommandReader
-from orderbook.book.state.orders import Trader
+from orderbook.book.state.orders import TraderState
 from orderbook.book.state.pairs import Pair, maker_rate, taker_rate
 from orderbook.book.state.pending_cancels import EVERY_PAIR
-from orderbook.book.state.restrictions import Suspension
 
 _DIGITS = "0123456789"
 _MOST_DIGITS = 36
@@ -56,10 +55,11 @@ _LIMIT_RANGES = {
 }
 _TRANSFER_TYPES = {c.DEPOSIT: c.TYPE_DEPOSIT, c.REQUEST_WITHDRAWAL: c.TYPE_WITHDRAWAL, c.MOVE: c.TYPE_MOVE}
 _DECISIONS = {c.SETTLE_WITHDRAWAL: c.SETTLED, c.VOID_WITHDRAWAL: c.VOIDED}
+_WALLET_OPERATIONS = frozenset((c.DEPOSIT, c.REQUEST_WITHDRAWAL, c.SETTLE_WITHDRAWAL, c.VOID_WITHDRAWAL, c.MOVE))
 
 
 def administer(book: Book, operation: i64, command: CommandReader) -> i64:
-    if book.role != c.ADMIN and not (book.role == c.WALLET and c.DEPOSIT <= operation <= c.MOVE):
+    if book.batch.role != c.ADMIN and not (book.batch.role == c.WALLET and operation in _WALLET_OPERATIONS):
         return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.CLOSE_ACCOUNT else c.MALFORMED
     if operation == c.DEFINE_PAIR:
         return _define_pair(book, command)
@@ -98,14 +98,6 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
     return c.MALFORMED
 
 
-def is_pair_name(value: Any) -> bool:
-    """Return whether a value consists of two assets and a slash, such as ``ETH/USDC``."""
-    if type(value) is not str:
-        return False
-    base, _, quote = value.partition("/")
-    return is_asset_name(base) and is_asset_name(quote)
-
-
 def increment(value: Any) -> str | None:
     """Normalize a positive decimal, for example ``0.010`` to ``0.01``. Return None for other values."""
     if type(value) is not str:
@@ -140,7 +132,7 @@ def _define_pair(book: Book, command: CommandReader) -> i64:
     fills_kept = command.field_or(at.DEFINE_PAIR_FILLS_KEPT, _DEFAULT_FILLS_KEPT)
     if not 0 <= fills_kept <= c.MAX_FILLS_KEPT:
         return c.INVALID_LIMIT
-    new = Pair(name, len(book.places), tick, lot, fills_kept)
+    new = Pair(name, len(book.pairs_by_index), tick, lot, fills_kept)
     new.is_halted = halted == YES
     known = book.pairs.get(name)
     reason = _set_limits(book, new, command, at.DEFINE_PAIR_LIMITS) or _add_pair(book, new, unless_delisted == YES)
@@ -169,7 +161,7 @@ def _add_pair(book: Book, pair: Pair, unless_delisted: bool) -> i64:
         if unless_delisted:
             return c.PAIR_IS_DELISTED
         pair.revision = known.revision if has_same_steps else known.revision + 1
-    if len(book.places) >= c.MAX_PAIRS:
+    if len(book.pairs_by_index) >= c.MAX_PAIRS:
         return c.TOO_MANY_PAIRS
     problem = collision(pair.name, [other.name for other in book.pairs.values() if not other.is_freed()])
     if not problem and book.has_accounts:
@@ -376,17 +368,18 @@ def _configure(book: Book, command: CommandReader) -> i64:
 
 
 def _configure_defaults(book: Book, command: CommandReader) -> list[int]:
-    book.max_open_orders = command.field_or(at.CONFIGURE_MAX_OPEN_ORDERS, book.max_open_orders)
-    book.rate_commands = command.field_or(at.CONFIGURE_RATE_COMMANDS, book.rate_commands)
-    book.rate_window_ms = command.field_or(at.CONFIGURE_RATE_WINDOW, book.rate_window_ms)
-    book.max_stops = command.field_or(at.CONFIGURE_MAX_STOPS, book.max_stops)
-    book.finished_kept = command.field_or(at.CONFIGURE_FINISHED_KEPT, book.finished_kept)
+    defaults = book.defaults
+    defaults.max_open_orders = command.field_or(at.CONFIGURE_MAX_OPEN_ORDERS, defaults.max_open_orders)
+    defaults.rate_commands = command.field_or(at.CONFIGURE_RATE_COMMANDS, defaults.rate_commands)
+    defaults.rate_window_ms = command.field_or(at.CONFIGURE_RATE_WINDOW, defaults.rate_window_ms)
+    defaults.max_stops = command.field_or(at.CONFIGURE_MAX_STOPS, defaults.max_stops)
+    book.kept.most_of_one = command.field_or(at.CONFIGURE_FINISHED_KEPT, book.kept.most_of_one)
     book.ledger.reference_days = command.field_or(at.CONFIGURE_REFERENCE_DAYS, book.ledger.reference_days)
-    limits: list[int] = [book.max_open_orders, book.rate_commands, book.rate_window_ms, book.max_stops]
-    return [*limits, book.finished_kept, book.ledger.reference_days]
+    limits: list[int] = [defaults.max_open_orders, defaults.rate_commands, defaults.rate_window_ms]
+    return [*limits, defaults.max_stops, book.kept.most_of_one, book.ledger.reference_days]
 
 
-def _configure_trader(book: Book, trader: Trader, command: CommandReader) -> list[int]:
+def _configure_trader(book: Book, trader: TraderState, command: CommandReader) -> list[int]:
     positions = range(at.CONFIGURE_MAX_OPEN_ORDERS, at.CONFIGURE_MAX_STOPS + 1)
     if all(command.field(position) == ABSENT for position in positions):
         trader.max_open_orders = trader.rate_commands = trader.rate_window_ms = trader.max_stops = -1

@@ -2,39 +2,16 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable
-from typing import Final
-
 from mypy_extensions import i64
 
 from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
+from orderbook.book.messages.names import collision, is_asset_name
 from orderbook.book.rules.accounts import open_account
 from orderbook.book.state.book import Book
 from orderbook.book.state.command_reader import NO, YES, CommandReader
 from orderbook.book.state.ledger import Asset
 from orderbook.book.state.pairs import Pair
-
-_ASSET_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,31}")  # . and .. would vanish from a URL path
-
-
-def is_asset_name(text: str) -> bool:
-    return _ASSET_NAME.fullmatch(text) is not None
-
-
-def symbol_of(name: str) -> str:
-    """Return the name of a pair or an asset in APIs that ignore case and have no slash, such as ``ETHUSDC``."""
-    return name.replace("/", "").upper()
-
-
-def collision(name: str, others: Iterable[str]) -> str:
-    """Describe the first of the other names that has the same symbol. Return an empty text if there is none."""
-    symbol = symbol_of(name)
-    for other in others:
-        if other != name and symbol_of(other) == symbol:
-            return f"{name} and {other} would both be {symbol} to some clients"
-    return ""
 
 
 def asset_collision(book: Book, names: list[str]) -> str:
@@ -92,7 +69,7 @@ def open_or_close_account(book: Book, command: CommandReader, opens: bool) -> i6
     trader = book.trader_of(name)
     is_new = trader.has_account != opens
     if is_new and opens:
-        if book.size >= book.room:
+        if book.size >= book.capacity:
             return c.BOOK_FULL
         open_account(book, trader)
     elif is_new:
@@ -147,8 +124,8 @@ def connect_assets(book: Book, pair: Pair) -> i64:
     if max(units) > c.MAX_AMOUNT:
         return book.explain(c.INVALID_INCREMENT, f"a lot, and a tick times a lot, can be at most {c.MAX_AMOUNT} units")
     pair.base_units, pair.quote_units = units
-    pair.asks.gives = book.ledger.define(base, c.DEFAULT_DECIMALS).place
-    pair.bids.gives = book.ledger.define(quote, c.DEFAULT_DECIMALS).place
+    pair.asks.gives = book.ledger.define(base, c.DEFAULT_DECIMALS).index
+    pair.bids.gives = book.ledger.define(quote, c.DEFAULT_DECIMALS).index
     return c.OK
 
 

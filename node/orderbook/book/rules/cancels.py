@@ -1,4 +1,9 @@
-"""End or reduce orders: cancels, expiries, and their effects on holds and linked orders."""
+"""End or reduce orders: cancels, expiries, and their effects on holds and linked orders.
+
+Every order ends in ``set_final_status``. Its last fill calls that directly, and every other ending goes through
+``end_without_fill``, which adds the report. An *overdue* order is still in the book although it is due or has a pending
+cancel, because the work of a batch is bounded. A command or a taker that meets it calls ``expire_or_cancel``.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +13,12 @@ from orderbook.book._compiled import u8
 from orderbook.book.messages import constants as c
 from orderbook.book.rules.accounts import update_hold
 from orderbook.book.rules.finished import remember
+from orderbook.book.rules.rates import close_rate_windows
 from orderbook.book.state.book import Book
 from orderbook.book.state.orders import LiveOrder
 
 
-def finish(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
+def set_final_status(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
     """Give an order its final status, and free its hold. It must not be in the book."""
     order.status, order.reason = u8(status), u8(reason)
     order.updated = book.now
@@ -21,10 +27,10 @@ def finish(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
     remember(book, order)
 
 
-def end(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
+def end_without_fill(book: Book, order: LiveOrder, status: i64, reason: i64) -> None:
     """Finish an order without a fill, report it, and cancel its linked order."""
     book.start_reports(order)
-    finish(book, order, status, reason)
+    set_final_status(book, order, status, reason)
     if order.details is not None:
         book.events.report(order, c.EXECUTION_ENDED)
         cancel_partner(book, order)
@@ -51,7 +57,7 @@ def cancel_order(book: Book, order: LiveOrder, reason: i64) -> None:
     if order.is_stored:
         book.remove(order)
     order.side.cancelled += 1
-    end(book, order, c.STATUS_CANCELLED, reason)
+    end_without_fill(book, order, c.STATUS_CANCELLED, reason)
 
 
 def cancel_quantity(book: Book, order: LiveOrder, quantity: i64, reason: i64) -> None:
@@ -84,7 +90,7 @@ def expire(book: Book, order: LiveOrder) -> None:
         book.events.cancelled(order, order.shown(), 0, reason)
     book.remove(order)
     order.side.expired += 1
-    end(book, order, c.STATUS_EXPIRED, c.OK)
+    end_without_fill(book, order, c.STATUS_EXPIRED, c.OK)
 
 
 def expire_due(book: Book) -> None:
@@ -95,26 +101,26 @@ def expire_due(book: Book) -> None:
         expire(book, order)
         left -= 1
         order = book.due()
-    book.overdue = order is not None or book.pending.is_under_way()
-    book.close_windows()
+    book.batch.has_overdue_orders = order is not None or book.pending.is_under_way()
+    close_rate_windows(book)
 
 
-def must_leave(book: Book, order: LiveOrder) -> bool:
+def is_overdue(book: Book, order: LiveOrder) -> bool:
     """Return whether an open order is due or has a pending cancel."""
     return order.expiry <= book.now or (book.pending.is_under_way() and book.pending.reason_for(order) != c.OK)
 
 
-def leave(book: Book, order: LiveOrder) -> None:
-    """Expire or cancel an order for which ``must_leave`` is true."""
+def expire_or_cancel(book: Book, order: LiveOrder) -> None:
+    """Expire or cancel an order for which ``is_overdue`` is true."""
     if order.expiry <= book.now:
         expire(book, order)
     else:
         cancel_order(book, order, book.pending.reason_for(order))
 
 
-def unless_leaving(book: Book, order: LiveOrder | None) -> LiveOrder | None:
+def unless_overdue(book: Book, order: LiveOrder | None) -> LiveOrder | None:
     """Return an open order. If it is due or has a pending cancel, remove it and return None."""
-    if order is None or not book.overdue or not must_leave(book, order):
+    if order is None or not book.batch.has_overdue_orders or not is_overdue(book, order):
         return order
-    leave(book, order)
+    expire_or_cancel(book, order)
     return None

@@ -10,10 +10,11 @@ from typing import Final
 
 from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
+from orderbook.book.messages.mailbox_items import NO_ORDER, Triple, pack_event_item, pack_text_item
 from orderbook.book.rules.order_reader import is_client_order_id
 from orderbook.book.state.book import Book
 from orderbook.book.state.command_reader import ABSENT, NO, YES, CommandReader
-from orderbook.book.state.mailboxes import NO_ORDER, Mailbox, Triple, pack_event_item, pack_text_item
+from orderbook.book.state.mailboxes import Mailbox
 from orderbook.book.state.orders import LiveOrder
 
 _NO_REPORT: Final = 0  # the cause in the copy of a rejection or of ``cancelled_all``
@@ -33,7 +34,7 @@ def run_mailbox_command(book: Book, operation: int, command: CommandReader, trad
         return _attach(book, command, mailbox, trader, name)
     if operation == c.DROP_MAILBOX:
         return _drop(book, command, mailbox)
-    session, sent = book.session, command.field(at.MAILBOX_SENT)
+    session, sent = book.batch.session, command.field(at.MAILBOX_SENT)
     if mailbox is None or session is None or mailbox.owner != session.id:
         return c.NOT_ATTACHED
     if sent < 0:
@@ -47,7 +48,7 @@ def run_mailbox_command(book: Book, operation: int, command: CommandReader, trad
 
 def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: str, name: str) -> int:
     with_reports, reset = command.field(at.ATTACH_WITH_REPORTS), command.field(at.ATTACH_RESET)
-    number, session, table = command.field(at.ATTACH_NUMBER), book.session, book.mailboxes
+    number, session, table = command.field(at.ATTACH_NUMBER), book.batch.session, book.mailboxes
     if not command.ends_at(at.ATTACH_RESET) or with_reports not in _FLAGS or reset not in _FLAGS or number < 1:
         return c.MALFORMED
     if session is None:
@@ -68,7 +69,7 @@ def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: s
     if known is None:
         table.add(mailbox)
         book.note_mailboxes(trader)
-    table.attach(mailbox, session.id, book.index)
+    table.attach(mailbox, session.id, book.batch.log_index)
     mailbox.recovery = book.recovery()
     item = pack_text_item(book.now, b"", is_admin=True)
     if reset == YES:
@@ -113,7 +114,7 @@ def _changed(book: Book, mailbox: Mailbox, number: int) -> int:
 
 
 def _drop(book: Book, command: CommandReader, mailbox: Mailbox | None) -> int:
-    if book.role != c.ADMIN:
+    if book.batch.role != c.ADMIN:
         return c.NOT_PERMITTED
     if not command.ends_at(at.MAILBOX_TRADER):
         return c.MALFORMED
@@ -131,7 +132,7 @@ def post_rest(book: Book) -> None:
     """Append the last reports of a batch or a tick, and keep the items within their memory."""
     if book.events.copies:
         _post(book)
-    book.mailboxes.trim(book.room)
+    book.mailboxes.trim(book.capacity)
 
 
 def post_delivery(book: Book, name: str, request: str, named: LiveOrder | None) -> None:
@@ -145,7 +146,7 @@ def post_delivery(book: Book, name: str, request: str, named: LiveOrder | None) 
     if c.EXECUTION_NEW in causes:  # then the command was not rejected
         answer = causes.index(c.EXECUTION_NEW)
     order = NO_ORDER if named is None else (named.number, named.status, named.filled())
-    _post(book, answer, book.mailboxes.by_key[book.principal.text, name], request.encode(), order)
+    _post(book, answer, book.mailboxes.by_key[book.batch.principal.text, name], request.encode(), order)
 
 
 def _post(
@@ -153,17 +154,17 @@ def _post(
 ) -> None:
     """Append the copied reports to the mailboxes of their traders, and the copy at ``answer`` to ``asker``."""
     table, copies = book.mailboxes, book.events.copies
-    now, recovery, index, base = book.now, book.recovery(), book.index, book.base
+    now, recovery, index, base = book.now, book.recovery(), book.batch.log_index, book.batch.first_ordinal
     by_trader: dict[str, list[bytes]] = {}
     answered: list[bytes] = []  # the items of ``asker``
-    for place, (trader, execution, ordinal, event) in enumerate(copies):
+    for index, (trader, execution, ordinal, event) in enumerate(copies):
         identity = (recovery, index, base + ordinal)
         if execution not in _ONLY_AS_ANSWER:
             item = pack_event_item(now, identity, event)
             by_trader.setdefault(trader, []).append(item)
-            if asker is not None and trader == asker.trader and place != answer:
+            if asker is not None and trader == asker.trader and index != answer:
                 answered.append(item)
-        if place == answer:
+        if index == answer:
             answered.append(pack_event_item(now, identity, event, request, order))
     copies.clear()
     if asker is not None:

@@ -10,8 +10,9 @@ from mypy_extensions import i64
 
 from orderbook.book.messages import constants as c
 from orderbook.book.rules.accounts import update_hold
-from orderbook.book.rules.cancels import cancel_order, cancel_partner, leave, must_leave
+from orderbook.book.rules.cancels import cancel_order, cancel_partner, expire_or_cancel, is_overdue
 from orderbook.book.rules.matching import match
+from orderbook.book.rules.rates import count_matches
 from orderbook.book.state.book import Book
 from orderbook.book.state.orders import LiveOrder
 from orderbook.book.state.pairs import Pair
@@ -21,7 +22,7 @@ from orderbook.book.state.stops import trigger_of
 def accept(book: Book, order: LiveOrder) -> None:
     """Execute a new order that has its id and has passed all checks. A stop only begins to wait."""
     pair = order.side.pair
-    order.session = book.session
+    order.session = book.batch.session
     order.created = order.updated = book.now
     order.fee_rates = pair.fee_rates
     order.side.accepted += 1
@@ -84,13 +85,13 @@ def _wait_again(book: Book, order: LiveOrder) -> bool:
 def start_stops(book: Book, pair: Pair) -> None:
     """Start the triggered stops of a pair, as long as the batch has matches left."""
     while pair.stops.has_triggered():
-        if book.matches_left == 0:
+        if book.batch.matches_left == 0:
             book.busy[pair.name] = pair
             return
         order = pair.stops.next_triggered()
-        book.use_match(order.trader)
-        if must_leave(book, order):
-            leave(book, order)
+        book.batch.use_match(order.trader)
+        if is_overdue(book, order):
+            expire_or_cancel(book, order)
         else:
             _start(book, order)
 
@@ -108,7 +109,7 @@ def _start(book: Book, order: LiveOrder) -> None:
     update_hold(book, order)
     pair.triggered += 1
     book.events.report(order, c.EXECUTION_TRIGGERED)
-    if order.kind == c.MARKET or (pair.in_band(order.price) and side.has_room(order.price, order.open, 0)):
+    if order.kind == c.MARKET or (pair.in_band(order.price) and side.level_admits(order.price, order.open, 0)):
         _continue(book, order)
     else:
         cancel_order(book, order, c.PRICE_LIMIT)
@@ -124,18 +125,18 @@ def continue_busy_pairs(book: Book) -> None:
     """Continue the unfinished orders and triggered stops of earlier entries. The pairs take turns."""
     if book.is_halted or book.awaits_resume:
         return
-    book.matches_left = min(book.matches_left, c.ORDERS_PER_TICK)
+    book.batch.matches_left = min(book.batch.matches_left, c.ORDERS_PER_TICK)
     for pair in list(book.busy.values()):
-        if book.matches_left == 0:
+        if book.batch.matches_left == 0:
             break
         if pair.is_halted:
             continue
         del book.busy[pair.name]
         order = book.unfinished.get(pair.name)
-        if order is not None and must_leave(book, order):
-            leave(book, order)
+        if order is not None and is_overdue(book, order):
+            expire_or_cancel(book, order)
         elif order is not None:
             book.remove(order)
             _continue(book, order)
         start_stops(book, pair)
-    book.count_matches(is_busy=True)
+    count_matches(book, is_busy=True)

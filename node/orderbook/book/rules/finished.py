@@ -13,7 +13,7 @@ from mypy_extensions import i64
 
 from orderbook.book.messages import constants as c
 from orderbook.book.state.book import Book
-from orderbook.book.state.orders import Details, LiveOrder, Trader
+from orderbook.book.state.orders import Details, LiveOrder, TraderState
 from orderbook.book.state.state_hash import HASH_MASK
 
 _DROPS: Final = 2  # for each new order; more than one, so that a lowered limit is reached
@@ -21,18 +21,18 @@ _DROPS: Final = 2  # for each new order; more than one, so that a lowered limit 
 
 def remember(book: Book, order: LiveOrder) -> None:
     """Store an order that has just finished, and drop older ones that exceed the limits."""
-    book.finished_hash = (book.finished_hash + order.mixed_when_finished()) & HASH_MASK
+    book.kept.checksum = (book.kept.checksum + order.hash_when_finished()) & HASH_MASK
     keep(book, order)
     details = order.details
     if details is not None:
         _reserve_ids(book, order, details)
     trader = order.trader
     left: i64 = _DROPS
-    while left > 0 and trader.finished > book.finished_kept:
+    while left > 0 and trader.finished > book.kept.most_of_one:
         _drop_oldest(book, trader)
         left -= 1
     left = _DROPS
-    while left > 0 and book.finished * c.ROOM_PER_FINISHED > book.room:
+    while left > 0 and book.kept.count * c.CAPACITY_PER_FINISHED > book.capacity:
         _drop_in_turn(book, trader)
         left -= 1
 
@@ -42,12 +42,12 @@ def keep(book: Book, order: LiveOrder) -> None:
     trader = order.trader
     if trader.finished == 0:
         book.register(trader)
-        book.keepers.append(trader)
+        book.kept.traders.append(trader)
     trader.finished += 1
-    book.finished += 1
+    book.kept.count += 1
     details = order.details
     if details is None or not details.has_terms():
-        book.table.add(order, trader.dropped + trader.finished, book.finished)
+        book.kept.table.add(order, trader.dropped + trader.finished, book.kept.count)
         return
     details.serial = trader.dropped + trader.finished
     order.session = None
@@ -58,15 +58,15 @@ def keep(book: Book, order: LiveOrder) -> None:
     trader.last_finished = order
 
 
-def _drop_oldest(book: Book, trader: Trader) -> None:
+def _drop_oldest(book: Book, trader: TraderState) -> None:
     trader.dropped += 1
     trader.finished -= 1
-    book.finished -= 1
+    book.kept.count -= 1
     if trader.first_finished is not None:
         _unlink_if_dropped(trader, trader.first_finished, book.details_of(trader.first_finished))
 
 
-def _unlink_if_dropped(trader: Trader, first: LiveOrder, details: Details) -> None:
+def _unlink_if_dropped(trader: TraderState, first: LiveOrder, details: Details) -> None:
     if details.serial > trader.dropped:
         return
     trader.first_finished = first.trader_next
@@ -79,12 +79,12 @@ def _unlink_if_dropped(trader: Trader, first: LiveOrder, details: Details) -> No
         _free_id(first, details.client_list_id)
 
 
-def _drop_in_turn(book: Book, newest: Trader) -> None:
+def _drop_in_turn(book: Book, newest: TraderState) -> None:
     """Drop an order of the trader whose turn it is, or of ``newest`` if that keeps more."""
-    trader = book.keepers.popleft()
+    trader = book.kept.traders.popleft()
     _drop_oldest(book, newest if newest.finished > trader.finished else trader)
     if trader.finished:
-        book.keepers.append(trader)
+        book.kept.traders.append(trader)
     else:
         book.forget_idle(trader)
 
@@ -98,7 +98,7 @@ def _reserve_ids(book: Book, order: LiveOrder, details: Details) -> None:
         reserve(book, trader, trader.digest_of(details.client_list_id), order.number, until)
 
 
-def reserve(book: Book, trader: Trader, digest: tuple[i64, i64], order_id: i64, until: i64) -> None:
+def reserve(book: Book, trader: TraderState, digest: tuple[i64, i64], order_id: i64, until: i64) -> None:
     book.reserved.add(trader, digest, order_id, until)
     book.size += c.RESERVED_BYTES
 
@@ -129,7 +129,7 @@ def _free_id(order: LiveOrder, name: str) -> None:
             by_client_id.clear()  # deleting keys does not free the table
 
 
-def kept_objects(trader: Trader) -> list[LiveOrder]:
+def kept_objects(trader: TraderState) -> list[LiveOrder]:
     """Return those kept orders of a trader that are not in the table, oldest first."""
     orders: list[LiveOrder] = []
     order = trader.first_finished
@@ -139,13 +139,13 @@ def kept_objects(trader: Trader) -> list[LiveOrder]:
     return orders
 
 
-def kept_orders(book: Book, trader: Trader) -> list[LiveOrder]:
+def kept_orders(book: Book, trader: TraderState) -> list[LiveOrder]:
     """Return the kept orders of a trader, oldest first."""
     orders = _by_serial(book, trader, 0)
     return [orders[serial] for serial in sorted(orders)]
 
 
-def find_kept(book: Book, traders: list[Trader], number: i64) -> LiveOrder | None:
+def find_kept(book: Book, traders: list[TraderState], number: i64) -> LiveOrder | None:
     """Return the last kept order with this id among those of the traders."""
     found: LiveOrder | None = None
     for trader in traders:
@@ -155,10 +155,10 @@ def find_kept(book: Book, traders: list[Trader], number: i64) -> LiveOrder | Non
     return found
 
 
-def _by_serial(book: Book, trader: Trader, number: i64) -> dict[int, LiveOrder]:
+def _by_serial(book: Book, trader: TraderState, number: i64) -> dict[int, LiveOrder]:
     """Return the kept orders of a trader. Unless ``number`` is 0, return only those with that id."""
     objects = kept_objects(trader)
-    orders = book.table.orders_of(trader, trader.finished - len(objects), book.places, number)
+    orders = book.kept.table.orders_of(trader, trader.finished - len(objects), book.pairs_by_index, number)
     for order in objects:
         if number in (0, order.number):
             orders[book.details_of(order).serial] = order

@@ -22,12 +22,12 @@ from orderbook.book.messages.constants import (
 )
 from orderbook.book.rules.cancels import cancel_order
 from orderbook.book.state.book import Book
-from orderbook.book.state.orders import LiveOrder, Trader
+from orderbook.book.state.orders import LiveOrder, TraderState
 from orderbook.book.state.pairs import Pair
 from orderbook.book.state.pending_cancels import EVERY_PAIR, TraderCancel
 
 
-def cancel_of_trader(book: Book, trader: Trader, pair: str, reason: i64) -> None:
+def cancel_of_trader(book: Book, trader: TraderState, pair: str, reason: i64) -> None:
     """Cancel a trader's orders in one pair or EVERY_PAIR. Report their number, and whether more will follow."""
     pending = book.pending
     before = trader.open_orders
@@ -42,7 +42,7 @@ def cancel_of_trader(book: Book, trader: Trader, pair: str, reason: i64) -> None
         order = after
     if order is not None:
         pending.add_trader(trader.name, pair, book.arrivals, order, reason)
-        book.overdue = True
+        book.batch.has_overdue_orders = True
     book.events.write(CANCELLED_ALL, trader.name, pair, before - trader.open_orders, order is not None)
 
 
@@ -63,7 +63,7 @@ def clear_pair(book: Book, pair: Pair) -> None:
     while order is not None:
         if pending.left == 0:
             pending.pairs[pair.name] = pair
-            book.overdue = True
+            book.batch.has_overdue_orders = True
             return
         pending.left -= 1
         cancel_order(book, order, TRADING_HALTED)
@@ -87,7 +87,7 @@ def clear_session(book: Book, id: i64) -> None:
     while session is not None and session.first is not None:
         if pending.left == 0:
             pending.sessions[id] = True
-            book.overdue = True
+            book.batch.has_overdue_orders = True
             return
         pending.left -= 1
         cancel_order(book, session.first, SESSION_CLOSED)

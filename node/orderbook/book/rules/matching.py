@@ -21,37 +21,39 @@ from orderbook.book.rules.cancels import (
     cancel_order,
     cancel_partner,
     cancel_quantity,
-    end,
-    finish,
-    leave,
-    must_leave,
+    end_without_fill,
+    expire_or_cancel,
+    is_overdue,
+    set_final_status,
 )
+from orderbook.book.rules.rates import count_towards_rate
 from orderbook.book.state.amounts import capped_sum, product
 from orderbook.book.state.book import Book
-from orderbook.book.state.orders import Level, LiveOrder, Trader
+from orderbook.book.state.orders import Level, LiveOrder, TraderState
 from orderbook.book.state.pairs import BookSide, Trade
 
 
-def check_fill(book: Book, side: BookSide, price: i64, wanted: i64, trader: Trader, mode: i64) -> i64:
+def check_fill(book: Book, side: BookSide, price: i64, wanted: i64, trader: TraderState, mode: i64) -> i64:
     """Return OK if a taker at ``price`` could trade ``wanted`` with what ``side`` displays, or else WOULD_NOT_FILL.
 
     Return SEARCH_LIMIT_EXCEEDED if the answer needs more matches or search steps than the batch has left.
     """
-    if not book.overdue and (mode == c.ALLOW or trader.open_orders == trader.stops):
+    batch = book.batch
+    if not batch.has_overdue_orders and (mode == c.ALLOW or trader.open_orders == trader.stops):
         return _check_fill_by_levels(book, side, price, wanted)
     found: i64 = 0
     meets: i64 = 0
     for level in side.levels.best_first():
         if side.sign * level.price < side.sign * price:
             break
-        book.search_steps_left -= c.SEARCH_STEPS_PER_LEVEL
+        batch.search_steps_left -= c.SEARCH_STEPS_PER_LEVEL
         order = level.first
         while order is not None:
-            if book.search_steps_left <= 0 or meets >= book.matches_left:
+            if batch.search_steps_left <= 0 or meets >= batch.matches_left:
                 return c.SEARCH_LIMIT_EXCEEDED
-            book.search_steps_left -= 1
+            batch.search_steps_left -= 1
             meets += 1
-            if book.overdue and must_leave(book, order):
+            if batch.has_overdue_orders and is_overdue(book, order):
                 pass
             elif mode == c.ALLOW or order.trader is not trader:
                 found += order.open
@@ -67,21 +69,22 @@ def _check_fill_by_levels(book: Book, side: BookSide, price: i64, wanted: i64) -
     """Do ``check_fill`` from the totals of levels. All resting orders must be able to trade."""
     left: i64 = wanted
     meets: i64 = 0
+    batch = book.batch
     for level in side.levels.best_first():
         if side.sign * level.price < side.sign * price:
             break
-        if book.search_steps_left <= 0:
+        if batch.search_steps_left <= 0:
             return c.SEARCH_LIMIT_EXCEEDED
-        book.search_steps_left -= c.SEARCH_STEPS_PER_LEVEL
+        batch.search_steps_left -= c.SEARCH_STEPS_PER_LEVEL
         if level.total < left:
             left -= level.total
             meets += level.count
             continue
         order = level.first
         while order is not None and left > 0:
-            if meets >= book.matches_left:
+            if meets >= batch.matches_left:
                 return c.SEARCH_LIMIT_EXCEEDED
-            book.search_steps_left -= 1
+            batch.search_steps_left -= 1
             meets += 1
             left -= order.open
             order = order.next
@@ -94,24 +97,25 @@ def match(book: Book, taker: LiveOrder) -> bool:
     side = taker.side.opposite()
     reach: i64 = side.sign * taker.price
     level = side.best
+    batch = book.batch
     while level is not None and not taker.is_finished() and side.sign * level.price >= reach:
         wanted = _wanted(taker, level.price)
         if wanted == 0:
             if taker.filled():
                 taker.side.filled += 1
-                end(book, taker, c.STATUS_FILLED, c.OK)
+                end_without_fill(book, taker, c.STATUS_FILLED, c.OK)
             break
         allowed = _allowed(book, taker, level.price, wanted)
         if allowed == 0:
             break
-        if book.matches_left > 0:
-            book.use_match(taker.trader)
+        if batch.matches_left > 0:
+            batch.use_match(taker.trader)
         elif taker.time_in_force != c.FOK:
             return False
         maker = level.first
         assert maker is not None
-        if book.overdue and must_leave(book, maker):
-            leave(book, maker)
+        if batch.has_overdue_orders and is_overdue(book, maker):
+            expire_or_cancel(book, maker)
         elif maker.trader is taker.trader and self_trade_mode(taker) != c.ALLOW:
             _prevent_self_trade(book, taker, maker)
         else:
@@ -169,7 +173,7 @@ def _trade(book: Book, taker: LiveOrder, maker: LiveOrder, level: Level, wanted:
     cancel_partner(book, maker)
     cancel_partner(book, taker)
     if not 0 < maker.display() <= maker.filled():  # the later parts of an iceberg have counted for its maker
-        book.count(taker.trader, 1)
+        count_towards_rate(book, taker.trader, 1)
     quantity = min(maker.open, allowed)
     taker.open -= quantity
     maker.open -= quantity
@@ -191,13 +195,13 @@ def _show_next_part(book: Book, iceberg: LiveOrder, taker: LiveOrder, level: Lev
 
     A fill-or-kill order cannot continue in a later entry. When the matches are used up, the part is therefore as large
     as the taker needs beyond the rest of the level, so that the taker meets each order at most three more times.
-    The fill has made room in the level for at least one lot.
+    After the fill, the level can take at least one more lot.
     """
     part = iceberg.display()
-    if book.matches_left == 0 and taker.time_in_force == c.FOK:
+    if book.batch.matches_left == 0 and taker.time_in_force == c.FOK:
         part = max(part, taker.open - level.total)
-    room: i64 = c.MAX_LEVEL_TOTAL - level.total
-    book.add(iceberg, min(part, room))
+    most: i64 = c.MAX_LEVEL_TOTAL - level.total
+    book.add(iceberg, min(part, most))
     book.events.continued(iceberg, iceberg.open)
 
 
@@ -221,7 +225,7 @@ def _credit(book: Book, order: LiveOrder, trade: Trade, is_last: bool) -> None:
         fee = settle(book, order, trade.quantity, value, is_maker=order.side.code != trade.taker_side)
     if is_last:
         order.side.filled += 1
-        finish(book, order, c.STATUS_FILLED, c.OK)
+        set_final_status(book, order, c.STATUS_FILLED, c.OK)
     book.events.report_trade(order, trade, fee)
 
 
@@ -230,7 +234,9 @@ def _record_fill(book: Book, taker: LiveOrder, maker: LiveOrder, quantity: i64) 
     ask = maker if taker.side.is_bid else taker
     pair = taker.side.pair
     trade = pair.fills.next_slot()
-    trade.index, trade.ordinal, trade.offset = book.index, book.base + book.events.count, book.events.offset
+    batch = book.batch
+    trade.index, trade.ordinal = batch.log_index, batch.first_ordinal + book.events.count
+    trade.offset = book.events.offset
     trade.pair, trade.price, trade.quantity = pair.name, maker.price, quantity
     trade.taker_side, trade.time_ms = taker.side.code, book.now
     trade.bid, trade.bid_open, trade.bid_trader = bid.number, bid.shown(), bid.trader.name

@@ -12,12 +12,13 @@ from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
 from orderbook.book.rules.accounts import cost, free_for
 from orderbook.book.rules.assets import lack_of_funds
-from orderbook.book.rules.cancels import unless_leaving
+from orderbook.book.rules.cancels import unless_overdue
 from orderbook.book.rules.matching import check_fill, self_trade_mode
 from orderbook.book.rules.order_reader import is_client_order_id
-from orderbook.book.state.amounts import exceeds_share, product
+from orderbook.book.rules.rates import is_over_rate
+from orderbook.book.state.amounts import exceeds_share, is_little, product
 from orderbook.book.state.book import Book
-from orderbook.book.state.orders import LiveOrder, Trader, Trigger
+from orderbook.book.state.orders import LiveOrder, TraderState, Trigger
 from orderbook.book.state.pairs import Pair
 
 
@@ -27,7 +28,7 @@ def check_order(book: Book, order: LiveOrder, companions: i64) -> i64:
     if reason != c.OK:
         return reason
     pair = order.side.pair
-    if order.number != 0 and unless_leaving(book, book.orders.get(order.number)) is not None:
+    if order.number != 0 and unless_overdue(book, book.orders.get(order.number)) is not None:
         return c.DUPLICATE_ORDER_ID
     if book.is_busy(pair):
         return c.PAIR_BUSY
@@ -41,9 +42,9 @@ def check_order(book: Book, order: LiveOrder, companions: i64) -> i64:
         return reason
     if order.expiry <= book.now:
         return c.EXPIRY_PASSED
-    if book.is_over_rate(order.trader):
+    if is_over_rate(book, order.trader):
         return c.RATE_LIMITED
-    reason = _check_room(book, order, companions) or _check_funds(book, order, order.price, order.open)
+    reason = _check_may_stay(book, order, companions) or _check_funds(book, order, order.price, order.open)
     if order.time_in_force == c.FOK and order.pays_per_fill():
         _limit_to_funds(book, order)
     return reason
@@ -60,8 +61,9 @@ def _check_client_order_id(book: Book, order: LiveOrder) -> i64:
         return c.DUPLICATE_CLIENT_ORDER_ID
     if details.is_delivered:
         return c.OK
-    has_room = book.reserved.admits(trader, book.room) and book.may_grow(trader, trader.reserved * c.RESERVED_BYTES)
-    return c.OK if has_room else c.TOO_MANY_CLIENT_ORDER_IDS
+    own = trader.reserved * c.RESERVED_BYTES
+    is_admitted = book.reserved.admits(trader, book.capacity) and _may_grow(book, trader, own)
+    return c.OK if is_admitted else c.TOO_MANY_CLIENT_ORDER_IDS
 
 
 def check_new_id(book: Book, order: LiveOrder, name: str) -> i64:
@@ -77,13 +79,13 @@ def check_new_id(book: Book, order: LiveOrder, name: str) -> i64:
     return c.DUPLICATE_CLIENT_ORDER_ID if _is_taken(book, order.trader, name, order.trader.digest_of(name)) else c.OK
 
 
-def _is_taken(book: Book, trader: Trader, name: str, digest: tuple[i64, i64]) -> bool:
+def _is_taken(book: Book, trader: TraderState, name: str, digest: tuple[i64, i64]) -> bool:
     """Return whether a client order id belongs to an order that does not pass it on. If so, store that order."""
     first = trader.by_client_id.get(name)
     number = book.reserved.find(trader, digest) if first is None else first.number
     if number == 0 or (number == book.commands.field(at.PLACE_REUSES_ID_OF) and (first is None or first.is_finished())):
         return False
-    book.duplicate, book.duplicate_id, book.message = first, number, f"it belongs to order {number}"
+    book.batch.duplicate, book.batch.duplicate_id, book.batch.message = first, number, f"it belongs to order {number}"
     return True
 
 
@@ -121,7 +123,7 @@ def _check_least_of_limit(book: Book, order: LiveOrder, price: i64, quantity: i6
     if reason == c.OK and order.display():
         reason = check_least(book, order.side.pair, price, order.display())
         if reason != c.OK:
-            book.message += ", also in the displayed part"
+            book.batch.message += ", also in the displayed part"
     return reason
 
 
@@ -178,21 +180,45 @@ def _check_value(book: Book, pair: Pair, value: i64) -> i64:
     return book.explain(c.VALUE_ABOVE_LIMIT, f"the value of an order can be at most {most} units")
 
 
-def _check_room(book: Book, order: LiveOrder, companions: i64) -> i64:
+def _check_may_stay(book: Book, order: LiveOrder, companions: i64) -> i64:
+    """Check the limits for an order that can rest or wait in the book."""
     trigger = order.trigger()
     if trigger is not None:
-        return book.check_capacity(order.trader, companions) or _check_stop(book, order, trigger)
+        return _check_capacity(book, order.trader, companions) or _check_stop(book, order, trigger)
     if not order.can_rest():
         return c.OK
-    reason = book.check_capacity(order.trader, companions)
-    if reason == c.OK and not order.side.has_room(order.price, order.open, 0):
+    reason = _check_capacity(book, order.trader, companions)
+    if reason == c.OK and not order.side.level_admits(order.price, order.open, 0):
         return c.LEVEL_FULL
     return reason
 
 
+def _check_capacity(book: Book, trader: TraderState, companions: i64) -> i64:
+    """Return OK if the trader may have another open order after ``companions`` more, and otherwise the reason."""
+    if book.size >= book.capacity:
+        return c.BOOK_FULL
+    limit = trader.max_open_orders if trader.max_open_orders >= 0 else book.defaults.max_open_orders
+    if 0 < limit <= trader.open_orders + companions:
+        return c.TOO_MANY_OPEN_ORDERS
+    if exceeds_share(trader.memory(), book.size, book.capacity) and trader.max_open_orders <= 0:
+        return c.SHARE_OF_BOOK_FULL
+    return c.OK
+
+
+def _may_move(book: Book, trader: TraderState) -> bool:
+    """Return whether an amend may move an order. Its new level must not take the memory of small traders."""
+    return _may_grow(book, trader, trader.memory()) or trader.open_orders == 1
+
+
+def _may_grow(book: Book, trader: TraderState, own: i64) -> bool:
+    """Return whether a trader that uses ``own`` bytes may add some. The last quarter is for small traders."""
+    capacity = book.capacity
+    return book.size < capacity - (capacity >> 2) or trader.max_open_orders > 0 or is_little(own, capacity)
+
+
 def _check_stop(book: Book, order: LiveOrder, trigger: Trigger) -> i64:
     pair, trader = order.side.pair, order.trader
-    most = trader.max_stops if trader.max_stops >= 0 else book.max_stops
+    most = trader.max_stops if trader.max_stops >= 0 else book.defaults.max_stops
     if 0 < most <= trader.stops:
         return book.explain(c.TOO_MANY_STOPS, f"the trader can have at most {most} waiting stops")
     reason = _check_share_of_stops(book, trader.stops, pair.stops.count, c.MAX_STOPS, "waiting")
@@ -273,16 +299,16 @@ def check_amend(book: Book, order: LiveOrder, price: i64, quantity: i64, only_re
         return c.INVALID_DISPLAY
     if order.only_shrinks(price, quantity):
         reason = check_least(book, pair, price, quantity)
-        return c.RATE_LIMITED if reason == c.OK and book.is_over_rate(order.trader) else reason
+        return c.RATE_LIMITED if reason == c.OK and is_over_rate(book, order.trader) else reason
     return _check_limit_order(book, order, price, quantity) or _check_move(book, order, price, unfilled)
 
 
 def _check_move(book: Book, order: LiveOrder, price: i64, unfilled: i64) -> i64:
-    if book.is_over_rate(order.trader):
+    if is_over_rate(book, order.trader):
         return c.RATE_LIMITED
-    if not book.may_move(order.trader):
+    if not _may_move(book, order.trader):
         return c.SHARE_OF_BOOK_FULL
     standing: i64 = order.open if price == order.price else 0
-    if not order.side.has_room(price, unfilled, standing):
+    if not order.side.level_admits(price, unfilled, standing):
         return c.LEVEL_FULL
     return _check_funds(book, order, price, unfilled) or check_liquidity(book, order, price, unfilled)

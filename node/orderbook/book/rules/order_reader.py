@@ -98,7 +98,7 @@ def _read_id(order: LiveOrder, number: i64) -> bool:
 
 def _is_exposed(book: Book, order: LiveOrder) -> bool:
     """Return whether a trader has chosen the id of a stop. Other traders could find it through DUPLICATE_ORDER_ID."""
-    return order.status == c.STATUS_WAITING and order.number != 0 and book.role != c.ADMIN
+    return order.status == c.STATUS_WAITING and order.number != 0 and book.batch.role != c.ADMIN
 
 
 def _read_terms(order: LiveOrder, command: CommandReader) -> i64:

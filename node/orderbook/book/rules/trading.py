@@ -13,15 +13,17 @@ from mypy_extensions import i64
 
 from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
+from orderbook.book.messages.names import is_pair_name
 from orderbook.book.rules.accounts import update_hold
-from orderbook.book.rules.administration import administer, is_pair_name
-from orderbook.book.rules.cancels import cancel_order, cancel_quantity, expire_due, unless_leaving
+from orderbook.book.rules.administration import administer
+from orderbook.book.rules.cancels import cancel_order, cancel_quantity, expire_due, unless_overdue
 from orderbook.book.rules.deliveries import post_delivery, post_rest, run_mailbox_command
 from orderbook.book.rules.execution import accept, continue_busy_pairs, execute, start_stops
 from orderbook.book.rules.finished import end_reservations, find_kept, replace_id
 from orderbook.book.rules.mass_cancel import cancel_of_trader, continue_cancelling, run_timers
 from orderbook.book.rules.order_checks import check_amend, check_least, check_liquidity, check_new_id, check_order
 from orderbook.book.rules.order_reader import is_client_order_id, read_linked_stop, read_order
+from orderbook.book.rules.rates import count_matches, count_towards_rate, count_without_debt, is_over_rate
 from orderbook.book.state.book import Book
 from orderbook.book.state.command_reader import ABSENT, IS_COMPILED, NO, YES, CommandReader, Name
 from orderbook.book.state.orders import LiveOrder
@@ -59,21 +61,22 @@ _PAIR_FIELDS: Final = {
 def run_batch(
     book: Book, body: bytes, count: i64,
     index: i64, now_ms: i64, elapsed_ms: i64,
-    principal: str, role: i64, issued: i64, session: i64, room: i64,
+    principal: str, role: i64, issued: i64, session: i64, capacity: i64,
 ) -> Sequence[tuple[Any, ...]]:  # fmt: skip
     """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes.
 
     A node that lags can accept a revoked token. Its commands are rejected here, where the log gives the order.
     """
     is_revoked = issued != 0 and issued < book.revocations.valid_from(principal)
-    book.begin(index, now_ms, elapsed_ms, room)
+    book.begin(index, now_ms, elapsed_ms, capacity)
     book.renew_budgets()
     book.act_for(principal, c.TRADER if is_revoked else role, session)  # a rejection must not count for another trader
     _do_due_work(book, count)
-    if book.busy and not book.has_run_batch:
+    batch = book.batch
+    if book.busy and batch.is_first_in_entry:
         continue_busy_pairs(book)
-        book.matches_left = book.matches_limit
-    book.has_run_batch = True
+        batch.matches_left = batch.matches_limit
+    batch.is_first_in_entry = False
     command = book.commands
     command.load(body, count)
     for offset in range(count):
@@ -85,7 +88,7 @@ def run_batch(
         reason: i64 = c.TOKEN_REVOKED if is_revoked else _run(book, operation, command)
         if reason != c.OK:
             _reject(book, operation, command, reason)
-    book.count_matches(is_busy=book.matches_left == 0)
+    count_matches(book, is_busy=batch.matches_left == 0)
     return end_step(book)
 
 
@@ -148,15 +151,16 @@ def _use_mailbox(book: Book, operation: i64, command: CommandReader) -> i64:
     reason = _may_trade(book, name, command.field(at.MAILBOX_TRADER))
     if reason != c.OK:
         return reason
-    owner = name or book.principal
+    owner = name or book.batch.principal
     if not owner.is_valid_trader:
         return c.INVALID_TRADER
     reason = run_mailbox_command(book, operation, command, owner.text)
     if reason == c.OK and operation == c.DELIVER and command.length > at.DELIVERED:
-        principal, role = book.principal, book.role
-        book.principal, book.role = owner, c.TRADER  # the rights of an admin must not pass to the mailbox's user
+        batch = book.batch
+        principal, role = batch.principal, batch.role
+        batch.principal, batch.role = owner, c.TRADER  # the rights of an admin must not pass to the mailbox's user
         _run_delivered(book, command)
-        book.principal, book.role = principal, role
+        batch.principal, batch.role = principal, role
     return reason
 
 
@@ -187,20 +191,21 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
     if (c.PLACE <= operation <= c.AMEND or operation in (c.PLACE_OCO, c.REPORT_ORDER)) and command.field(at.ID) > 0:
         number = command.field(at.ID)
     trader = command.name(_TRADER_FIELDS[operation]) if operation in _TRADER_FIELDS else None
-    if trader is None or book.role != c.ADMIN or not trader.is_valid_trader:
-        trader = book.principal
+    batch = book.batch
+    if trader is None or batch.role != c.ADMIN or not trader.is_valid_trader:
+        trader = batch.principal
     if reason != c.PAIR_BUSY:  # other traders cause it
-        book.count_without_debt(book.trader_of(trader))
+        count_without_debt(book, book.trader_of(trader))
     pair = command.text(_PAIR_FIELDS[operation]) if operation in _PAIR_FIELDS else None
-    if pair is None or not is_pair_name(pair):
+    if pair is None or not (pair in book.pairs or is_pair_name(pair)):
         pair = ""
-    message: list[int | str] = [book.message] if book.message else []
-    if book.duplicate_id:
-        message.append(book.duplicate_id)
+    message: list[int | str] = [batch.message] if batch.message else []
+    if batch.duplicate_id:
+        message.append(batch.duplicate_id)
     book.events.write(c.REJECTED, number, reason, trader.text, pair, book.now, *message)
-    if book.duplicate is not None:
-        book.events.report(book.duplicate, c.EXECUTION_DUPLICATE)
-    book.message, book.duplicate, book.duplicate_id = "", None, 0
+    if batch.duplicate is not None:
+        book.events.report(batch.duplicate, c.EXECUTION_DUPLICATE)
+    batch.message, batch.duplicate, batch.duplicate_id = "", None, 0
 
 
 def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> i64:
@@ -223,7 +228,7 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
     code = command.field(at.PLACE_SIDE)
     if code != c.BID and code != c.ASK:
         return c.INVALID_SIDE
-    owner = name or book.principal
+    owner = name or book.batch.principal
     order = LiveOrder(pair.bids if code == c.BID else pair.asks, book.trader_of(owner))
     reason = read_order(book, order, command, owner)
     if reason == c.OK:
@@ -238,14 +243,15 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
 def _is_outdated(book: Book, pair: Pair, command: CommandReader, position: i64) -> bool:
     if command.field_or(position, 0) == pair.revision:
         return False
-    book.message = f"the pair now has tick {pair.tick} and lot {pair.lot}; orders must name revision {pair.revision}"
+    steps = f"tick {pair.tick} and lot {pair.lot}"
+    book.batch.message = f"the pair now has {steps}; orders must name revision {pair.revision}"
     return True
 
 
 def _place_one(book: Book, order: LiveOrder) -> i64:
     reason = check_order(book, order, companions=0) or check_liquidity(book, order, order.price, order.open)
     if reason == c.OK:
-        book.count(order.trader, 1 + order.further_parts(order.quantity))
+        count_towards_rate(book, order.trader, 1 + order.further_parts(order.quantity))
         book.assign_id(order)
         accept(book, order)
     return reason
@@ -261,7 +267,7 @@ def _place_linked(book: Book, limit: LiveOrder, command: CommandReader) -> i64:
     )
     if reason != c.OK:
         return reason
-    book.count(limit.trader, 1 + limit.further_parts(limit.quantity))
+    count_towards_rate(book, limit.trader, 1 + limit.further_parts(limit.quantity))
     book.assign_id(limit)
     book.assign_id(stop)
     for order, partner in ((limit, stop), (stop, limit)):
@@ -274,13 +280,14 @@ def _place_linked(book: Book, limit: LiveOrder, command: CommandReader) -> i64:
 
 def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
     """Check that the principal may trade, and may act for the trader that the command names in ``field``."""
-    if book.role != c.ADMIN and book.role != c.TRADER:
+    batch = book.batch
+    if batch.role != c.ADMIN and batch.role != c.TRADER:
         return c.NOT_PERMITTED
     if field == ABSENT:
         return c.OK
     if trader is None or not trader.is_valid_trader:
         return c.INVALID_TRADER
-    return c.OK if book.role == c.ADMIN or trader.text == book.principal.text else c.NOT_OWNER
+    return c.OK if batch.role == c.ADMIN or trader.text == batch.principal.text else c.NOT_OWNER
 
 
 def cancel(book: Book, command: CommandReader) -> i64:
@@ -310,9 +317,9 @@ def cancel(book: Book, command: CommandReader) -> i64:
     reason = check_least(book, order.side.pair, order.limit_price(), order.quantity - quantity)
     if reason != c.OK:
         return reason
-    if book.is_over_rate(order.trader):
+    if is_over_rate(book, order.trader):
         return c.RATE_LIMITED
-    book.count(order.trader, 1)
+    count_towards_rate(book, order.trader, 1)
     cancel_quantity(book, order, quantity, c.REQUESTED)
     return c.OK
 
@@ -327,19 +334,19 @@ def _named_order(book: Book, command: CommandReader, trader: Name | None) -> Liv
     number = command.field(at.ID)
     if number > 0:
         order = book.orders.get(number)
-        return unless_leaving(book, order) if order is not None and _owns(book, order, trader) else None
-    order = book.trader_of(trader or book.principal).by_client_id.get(command.text(at.ID) or "")
-    return None if order is None or order.is_finished() else unless_leaving(book, order)
+        return unless_overdue(book, order) if order is not None and _owns(book, order, trader) else None
+    order = book.trader_of(trader or book.batch.principal).by_client_id.get(command.text(at.ID) or "")
+    return None if order is None or order.is_finished() else unless_overdue(book, order)
 
 
 def _known_order(book: Book, command: CommandReader, name: Name | None) -> LiveOrder | None:
     """Return the open or kept order that a command refers to. A search among the kept ones uses steps of the batch."""
-    trader, number = book.trader_of(name or book.principal), command.field(at.ID)
+    trader, number = book.trader_of(name or book.batch.principal), command.field(at.ID)
     order = book.orders.get(number) if number > 0 else trader.by_client_id.get(command.text(at.ID) or "")
     if number > 0 and (order is None or not _owns(book, order, name)):
-        if book.search_steps_left <= 0:
+        if book.batch.search_steps_left <= 0:
             return None
-        book.search_steps_left -= trader.finished
+        book.batch.search_steps_left -= trader.finished
         order = find_kept(book, [trader], number)
     if order is None or order.side.pair.revision != book.pairs[order.side.pair.name].revision:
         return None
@@ -355,7 +362,7 @@ def report_order(book: Book, command: CommandReader) -> i64:
         return reason
     if not _names_order(book, command):
         return c.INVALID_ID
-    could_search = book.search_steps_left > 0 or command.field(at.ID) < 1
+    could_search = book.batch.search_steps_left > 0 or command.field(at.ID) < 1
     order = _known_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER if could_search else c.SEARCH_LIMIT_EXCEEDED
@@ -365,9 +372,9 @@ def report_order(book: Book, command: CommandReader) -> i64:
 
 def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
     """Return whether the command acts for the order's owner. An admin that names no trader always does."""
-    if trader is None and book.role == c.ADMIN:
+    if trader is None and book.batch.role == c.ADMIN:
         return True
-    return (trader or book.principal).text == order.trader.name
+    return (trader or book.batch.principal).text == order.trader.name
 
 
 def amend(book: Book, command: CommandReader) -> i64:
@@ -415,11 +422,11 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
     """Execute an amend. An order that loses its priority is matched like a new one."""
     old_price, old_quantity, old_open = order.price, order.shown_total(), order.open
     book.start_reports(order)
-    keeps_place = order.keeps_place(price, quantity)
-    book.count(order.trader, 1 + order.further_parts(quantity - order.quantity))
+    keeps_priority = order.keeps_priority(price, quantity)
+    count_towards_rate(book, order.trader, 1 + order.further_parts(quantity - order.quantity))
     if not order.only_shrinks(price, quantity):
         order.fee_rates = order.side.pair.fee_rates
-    if keeps_place:
+    if keeps_priority:
         book.reduce(order, order.quantity - quantity)
     else:
         book.remove(order)
@@ -429,9 +436,9 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
             order.details.hidden = 0
     update_hold(book, order)
     order.side.amended += 1
-    book.events.amended(order, old_price, old_quantity, old_open, keeps_place)
+    book.events.amended(order, old_price, old_quantity, old_open, keeps_priority)
     book.events.report(order, c.EXECUTION_AMENDED)
-    if not keeps_place:
+    if not keeps_priority:
         order.side.pair.stops.begin(order.side.pair.centre())
         book.events.reduce_resting(execute(book, order))
         start_stops(book, order.side.pair)
@@ -450,8 +457,8 @@ def cancel_all(book: Book, command: CommandReader) -> i64:
         return c.INVALID_PAIR
     if pair is not None and pair not in book.pairs:
         return c.UNKNOWN_PAIR
-    trader = book.trader_of(name or book.principal)
-    book.count_without_debt(trader)
+    trader = book.trader_of(name or book.batch.principal)
+    count_without_debt(book, trader)
     cancel_of_trader(book, trader, pair or EVERY_PAIR, c.REQUESTED)
     return c.OK
 
@@ -464,16 +471,16 @@ def cancel_all_after(book: Book, command: CommandReader) -> i64:
     reason = _may_trade(book, name, command.field(at.TIMER_TRADER))
     if reason != c.OK:
         return reason
-    owner = name or book.principal
+    owner = name or book.batch.principal
     if not owner.is_valid_trader:
         return c.INVALID_TRADER
     timeout = command.field(at.TIMER_TIMEOUT)
     if not 0 <= timeout <= c.MAX_TIMEOUT_MS:
         return book.explain(c.INVALID_TIMEOUT, f"a timeout is 0 to {c.MAX_TIMEOUT_MS} ms")
     trader = book.trader_of(owner)
-    if timeout and not trader.is_registered and book.size >= book.room:
+    if timeout and not trader.is_registered and book.size >= book.capacity:
         return c.BOOK_FULL
-    book.count_without_debt(trader)
+    count_without_debt(book, trader)
     book.set_timer(trader, book.elapsed + timeout if timeout else 0)
     book.events.write(c.TIMER_SET, trader.name, timeout)
     return c.OK

@@ -18,7 +18,7 @@ from orderbook.book.rules.assets import lack_of_funds, supply_limit
 from orderbook.book.state.amounts import exceeds_share
 from orderbook.book.state.book import Book
 from orderbook.book.state.command_reader import ABSENT, CommandReader
-from orderbook.book.state.ledger import Asset, Request
+from orderbook.book.state.ledger import Asset, Withdrawal
 from orderbook.book.state.references import is_same_transfer, make_record, status_of, time_of, type_of, with_status
 
 _REFERENCE: Final = re.compile(f"[ -~]{{1,{c.MAX_REFERENCE}}}")
@@ -52,7 +52,7 @@ def is_reference(text: str) -> bool:
 
 
 def reference_limit(book: Book) -> i64:
-    return book.room // c.ROOM_PER_REFERENCE
+    return book.capacity // c.CAPACITY_PER_REFERENCE
 
 
 def start_transfer(book: Book, command: CommandReader, type: i64) -> i64:
@@ -65,7 +65,7 @@ def start_transfer(book: Book, command: CommandReader, type: i64) -> i64:
     if known is not None:
         return _repeat(book, transfer, known) if is_same_transfer(known, transfer.record) else c.REFERENCE_CONFLICT
     reason = _check_time(book, time_of(transfer.record)) or _check_freeze(book, transfer)
-    reason = reason or _check_funds(book, transfer) or _check_room(book, transfer)
+    reason = reason or _check_funds(book, transfer) or _check_capacity(book, transfer)
     if reason != c.OK:
         return reason
     _forget_old_references(book)
@@ -171,7 +171,7 @@ def _check_time(book: Book, time_ms: i64) -> i64:
 
 def _check_freeze(book: Book, transfer: _Transfer) -> i64:
     """Reject what takes from a frozen account. An admin can still move its funds, without ending the freeze."""
-    if type_of(transfer.record) == c.TYPE_MOVE and book.role == c.ADMIN:
+    if type_of(transfer.record) == c.TYPE_MOVE and book.batch.role == c.ADMIN:
         return c.OK
     for posting in transfer.postings:
         if not posting.is_credit and book.suspensions.is_frozen(posting.trader):
@@ -187,24 +187,24 @@ def _check_funds(book: Book, transfer: _Transfer) -> i64:
         return c.OK
     free: dict[tuple[str, str], int] = {}  # after the postings so far
     for trader, asset, amount, is_credit in transfer.postings:
-        before = free.get((trader, asset.name), int(book.trader_named(trader).balance(asset.place)[0]))
+        before = free.get((trader, asset.name), int(book.trader_named(trader).balance(asset.index)[0]))
         if not is_credit and before < amount:
             return lack_of_funds(book, trader, asset, "needs", amount, before)
         free[trader, asset.name] = before + amount if is_credit else before - amount
     return c.OK
 
 
-def _check_room(book: Book, transfer: _Transfer) -> i64:
+def _check_capacity(book: Book, transfer: _Transfer) -> i64:
     ledger = book.ledger
     if type_of(transfer.record) == c.TYPE_WITHDRAWAL:
-        of_one, of_all = c.MAX_WITHDRAWALS_OF_ONE, book.room // c.ROOM_PER_WITHDRAWAL
-        own, used = len(ledger.requests_of.get(transfer.postings[0].trader, [])), len(ledger.requests)
+        of_one, of_all = c.MAX_WITHDRAWALS_OF_ONE, book.capacity // c.CAPACITY_PER_WITHDRAWAL
+        own, used = len(ledger.withdrawals_of.get(transfer.postings[0].trader, [])), len(ledger.withdrawals)
         if own >= of_one or used >= of_all or exceeds_share(own, used, of_all):
             limits = f"a trader can have at most {of_one} open requests, and its share of the {of_all} of all"
             return book.explain(c.TOO_MANY_WITHDRAWALS, limits)
-    if book.size >= book.room:
+    if book.size >= book.capacity:
         for posting in transfer.postings:
-            if posting.is_credit and book.trader_named(posting.trader).count_assets() <= posting.asset.place:
+            if posting.is_credit and book.trader_named(posting.trader).count_assets() <= posting.asset.index:
                 return c.BOOK_FULL
     if ledger.count_references() >= reference_limit(book) and ledger.references.oldest_time() >= book.now:
         return c.REFERENCES_FULL
@@ -235,35 +235,37 @@ def _post(book: Book, transfer: _Transfer) -> None:
 def _hold(book: Book, transfer: _Transfer) -> None:
     [posting] = transfer.postings
     trader, asset, amount, _ = posting
-    ordinal = book.base + book.events.count
-    book.ledger.open(Request(transfer.reference, trader, asset.name, amount, book.index, ordinal, transfer.record))
+    batch = book.batch
+    sequence = (batch.log_index, batch.first_ordinal + book.events.count)
+    book.ledger.open(Withdrawal(transfer.reference, trader, asset.name, amount, *sequence, transfer.record))
     _change(book, transfer, posting, -amount, amount)
 
 
 def _release(book: Book, transfer: _Transfer) -> None:
     """End an open request with the status of ``transfer``."""
-    request = book.ledger.requests[transfer.reference]
-    book.ledger.close(request)
+    withdrawal = book.ledger.withdrawals[transfer.reference]
+    book.ledger.close(withdrawal)
     book.ledger.references.add(transfer.record)
-    posting = _Posting(request.trader, book.ledger.assets[request.asset], request.amount, False)
-    _change(book, transfer, posting, request.amount if status_of(transfer.record) == c.VOIDED else 0, -request.amount)
-    shrink_if_empty(book, book.trader_named(request.trader))
+    posting = _Posting(withdrawal.trader, book.ledger.assets[withdrawal.asset], withdrawal.amount, False)
+    freed = withdrawal.amount if status_of(transfer.record) == c.VOIDED else 0
+    _change(book, transfer, posting, freed, -withdrawal.amount)
+    shrink_if_empty(book, book.trader_named(withdrawal.trader))
 
 
 def _change(book: Book, transfer: _Transfer, posting: _Posting, free: i64, held: i64) -> None:
     """Add to both parts of a balance and to the supply, and write the event."""
     name, asset, amount, is_credit = posting
     trader, record = book.trader_named(name), transfer.record
-    change_balance(book, trader, asset.place, free, held)
+    change_balance(book, trader, asset.index, free, held)
     asset.supply += free + held
-    free, held = trader.balance(asset.place)
+    free, held = trader.balance(asset.index)
     book.events.write(
         c.TRANSFERRED, name, transfer.reference, type_of(record), status_of(record), asset.name, amount, is_credit,
-        free, held, time_of(record), book.now, book.principal.text, transfer.reason,
+        free, held, time_of(record), book.now, book.batch.principal.text, transfer.reason,
     )  # fmt: skip
 
 
 def _repeat(book: Book, transfer: _Transfer, known: bytes) -> i64:
     state = (type_of(known), status_of(known), time_of(known))
-    book.events.write(c.TRANSFER_REPEATED, book.principal.text, transfer.reference, *state)
+    book.events.write(c.TRANSFER_REPEATED, book.batch.principal.text, transfer.reference, *state)
     return c.OK

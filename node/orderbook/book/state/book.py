@@ -11,14 +11,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
-from heapq import heappop, heappush
 from typing import Any, Final, final
 
 from mypy_extensions import i64
 from sortedcontainers import SortedList
 
 from orderbook.book.messages import constants as c
-from orderbook.book.state.amounts import exceeds_share, is_little
+from orderbook.book.state.batch import Batch
 from orderbook.book.state.command_reader import CommandReader, Name
 from orderbook.book.state.directory import Directory
 from orderbook.book.state.event_writer import EventWriter
@@ -26,7 +25,7 @@ from orderbook.book.state.ledger import Ledger
 from orderbook.book.state.mailboxes import MailboxTable
 from orderbook.book.state.order_index import OrderIndex
 from orderbook.book.state.order_table import OrderTable
-from orderbook.book.state.orders import Details, Level, LiveOrder, Session, Trader
+from orderbook.book.state.orders import Details, Level, LiveOrder, Session, TraderState
 from orderbook.book.state.pairs import Pair
 from orderbook.book.state.pending_cancels import PendingCancels
 from orderbook.book.state.reservations import Reservations
@@ -38,117 +37,130 @@ _MANY_DIRTY: Final = 4096
 
 
 @final
+class DefaultLimits:
+    """The limits of a trader that has none of its own. 0 means unlimited."""
+
+    __slots__ = ("max_open_orders", "max_stops", "rate_commands", "rate_window_ms")
+
+    def __init__(self) -> None:
+        self.max_open_orders: i64 = 0
+        self.max_stops: i64 = 0
+        self.rate_commands: i64 = 0
+        self.rate_window_ms: i64 = 1000
+
+
+@final
+class KeptOrders:
+    """The finished orders that queries can still find. ``rules.finished`` adds and drops them."""
+
+    __slots__ = ("checksum", "count", "most_of_one", "table", "traders")
+
+    def __init__(self) -> None:
+        self.count: i64 = 0  # of all traders
+        self.most_of_one: i64 = c.DEFAULT_FINISHED_KEPT  # the setting ``finished_kept``
+        self.checksum: i64 = 0  # of all orders that ever finished, including dropped ones
+        self.table: Final = OrderTable()
+        self.traders: Final[deque[TraderState]] = deque()  # those with kept orders; the first one loses an order next
+
+
+@final
 class Book:
-    """The replicated state, followed by the context of the batch that is being applied."""
+    """The state of the engine. ``__init__`` lists its parts by meaning."""
 
     __slots__ = (
-        "arrivals", "awaits_resume", "base", "busy", "commands", "directory", "dirty", "duplicate", "duplicate_id",
-        "elapsed", "events", "expiries", "fee_account", "finished", "finished_hash", "finished_kept", "has_accounts",
-        "has_mailboxes", "has_run_batch", "index", "is_halted", "keepers", "ledger", "mailboxes", "matches_left",
-        "matches_limit", "max_open_orders", "max_stops", "message", "next_id", "now", "orders", "orders_hash",
-        "overdue", "pairs", "pending", "places", "principal", "rate_commands", "rate_window_ms", "rejected", "reserved",
-        "revocations", "role", "room", "search_steps_left", "session", "sessions", "size", "suspensions", "table",
-        "takers", "timers", "trade_floor", "traders", "traders_hash", "unfinished", "windows",
+        "arrivals", "awaits_resume", "batch", "busy", "capacity", "commands", "defaults", "directory", "dirty",
+        "elapsed", "events", "expiries", "fee_account", "has_accounts", "has_mailboxes", "is_halted", "kept", "ledger",
+        "mailboxes", "next_id", "now", "orders", "orders_hash", "pairs", "pairs_by_index", "pending", "rate_windows",
+        "rejected", "reserved", "revocations", "sessions", "size", "suspensions", "timers", "trade_floor", "traders",
+        "traders_hash", "unfinished",
     )  # fmt: skip
 
     def __init__(self) -> None:
+        # Pairs and orders
         self.pairs: Final[dict[str, Pair]] = {}
-        self.places: Final[list[Pair]] = []  # also the replaced pairs, because kept orders refer to them
+        self.pairs_by_index: Final[list[Pair]] = []  # also the replaced pairs, because kept orders refer to them
         self.orders: Final = OrderIndex()
-        self.traders: Final[dict[str, Trader]] = {}
-        self.directory: Final = Directory()
         self.sessions: dict[i64, Session] = {}
         # (expiry, arrival, order). A heap would keep removed orders, and dropping many of them at once is slow.
         self.expiries: Final[Any] = SortedList()
-        self.pending: Final = PendingCancels()
-        self.unfinished: Final[dict[str, LiveOrder]] = {}  # by pair: the order that continues in the next entries
-        self.busy: Final[dict[str, Pair]] = {}  # pairs with an unfinished order or triggered stops, in turn
-        self.has_accounts = False
-        self.ledger: Final = Ledger()
-        self.timers: Final = Timers()
-        self.suspensions: Final = Suspensions()
-        self.revocations: Final = Revocations()
-        self.mailboxes: Final = MailboxTable()
-        self.has_mailboxes = False  # their code is not compiled, so a book without any does not call it
-        self.finished: i64 = 0  # kept orders of all traders; see ``finished``
-        self.finished_kept: i64 = c.DEFAULT_FINISHED_KEPT
-        self.finished_hash: i64 = 0  # of all orders that ever finished, including dropped ones
-        self.table: Final = OrderTable()
-        self.keepers: Final[deque[Trader]] = deque()  # the traders with kept orders, in the turn to lose one
+        self.kept: Final = KeptOrders()
         self.reserved: Final = Reservations()
-        self.windows: list[tuple[int, str]] = []  # heap of (end of a rate window, trader)
-        self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
         self.arrivals: i64 = 0
         self.next_id: i64 = c.FIRST_ASSIGNED_ID
         self.trade_floor: i64 = 0  # trades since the last takeover have greater ids
         self.is_halted = False
         self.awaits_resume = False
-        self.max_open_orders: i64 = 0  # default limits of a trader; 0 means unlimited
-        self.rate_commands: i64 = 0
-        self.rate_window_ms: i64 = 1000
-        self.max_stops: i64 = 0
+        # Work that continues in the next entries
+        self.pending: Final = PendingCancels()
+        self.unfinished: Final[dict[str, LiveOrder]] = {}  # by pair: the order that is still matching
+        self.busy: Final[dict[str, Pair]] = {}  # pairs with an unfinished order or triggered stops, in turn
+        # Traders
+        self.traders: Final[dict[str, TraderState]] = {}
+        self.defaults: Final = DefaultLimits()
+        self.rate_windows: list[tuple[int, str]] = []  # heap of (end of a window, trader); see ``rules.rates``
+        self.timers: Final = Timers()
+        self.suspensions: Final = Suspensions()
+        self.revocations: Final = Revocations()
+        self.has_accounts = False
+        self.ledger: Final = Ledger()
+        self.mailboxes: Final = MailboxTable()
+        # Derived from the above, so a restore computes them again
+        self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
+        self.directory: Final = Directory()
+        self.has_mailboxes = False  # their code is not compiled, so a book without any does not call it
         self.orders_hash: i64 = 0
         self.traders_hash: i64 = 0
-        self.dirty: list[Trader] = []  # changed since ``traders_hash`` was updated
-        self.rejected = [0] * (c.LAST_REASON + 1)  # commands rejected, by reason; for metrics
-        # The batch that is being applied
-        self.commands: Final = CommandReader()
-        self.events: Final = EventWriter()
-        self.fee_account: Final = self.commands.intern(c.FEE_ACCOUNT)
+        self.dirty: list[TraderState] = []  # changed since ``traders_hash`` was updated
+        # Given by the newest entry
         self.now: i64 = 0  # log time
         self.elapsed: i64 = 0  # elapsed time
-        self.index: i64 = -1
-        self.base: i64 = 0  # ordinal of the first event of this call within its entry
-        self.has_run_batch = False  # in this entry
-        self.takers: list[Trader] = []  # one for each match since ``count_matches``
-        self.principal = self.commands.intern("")
-        self.role: i64 = 0
-        self.session: Session | None = None
-        self.room: i64 = 0  # new resting orders are rejected when ``size`` reaches this
-        self.overdue = False  # some resting orders are due or have a pending cancel
-        self.search_steps_left: i64 = c.SEARCH_STEPS_PER_BATCH
-        self.matches_limit: i64 = c.MATCHES_PER_BATCH
-        self.matches_left: i64 = c.MATCHES_PER_BATCH
-        self.message = ""  # for the rejection of the current command
-        self.duplicate: LiveOrder | None = None  # the order with the repeated client order id, if open or kept
-        self.duplicate_id: i64 = 0  # the id of that order, also if it is only reserved
+        self.capacity: i64 = 0  # new resting orders are rejected when ``size`` reaches this
+        # Not replicated
+        self.commands: Final = CommandReader()
+        self.events: Final = EventWriter()
+        self.batch: Final = Batch(self.commands.intern(""))
+        self.fee_account: Final = self.commands.intern(c.FEE_ACCOUNT)
+        self.rejected = [0] * (c.LAST_REASON + 1)  # commands rejected, by reason; for metrics
 
-    def begin(self, index: i64, now_ms: i64, elapsed_ms: i64, room: i64) -> None:
+    def begin(self, index: i64, now_ms: i64, elapsed_ms: i64, capacity: i64) -> None:
         """Start a call of the state machine. Events are numbered through all calls for the same entry."""
-        if index != self.index:
-            self.index = index
-            self.base = 0
-            self.has_run_batch = False
+        batch = self.batch
+        if index != batch.log_index:
+            batch.log_index = index
+            batch.first_ordinal = 0
+            batch.is_first_in_entry = True
             self.renew_budgets()
         self.now = now_ms
         self.elapsed = elapsed_ms
-        self.room = room
+        self.capacity = capacity
 
     def renew_budgets(self) -> None:
-        self.search_steps_left = c.SEARCH_STEPS_PER_BATCH
-        self.matches_left = self.matches_limit
+        self.batch.search_steps_left = c.SEARCH_STEPS_PER_BATCH
+        self.batch.matches_left = self.batch.matches_limit
         self.pending.left = self.pending.limit
 
     def act_for(self, principal: str, role: i64, session: i64) -> None:
         """Set the sender of the following commands."""
-        self.principal = self.commands.intern(principal)
-        self.role = role
-        self.session = self.session_for(session)
+        batch = self.batch
+        batch.principal = self.commands.intern(principal)
+        batch.role = role
+        batch.session = self.session_for(session)
 
     def explain(self, reason: i64, message: str) -> i64:
         """Store a message for the rejection of the current command, and return its reason."""
-        self.message = message
+        self.batch.message = message
         return reason
 
     def end(self) -> Sequence[tuple[Any, ...]]:
         """Finish a call of the state machine, and return its events."""
-        self.base += self.events.count
+        self.batch.first_ordinal += self.events.count
         return self.events.take()
 
     def state_hash(self) -> int:
         """Return the hash of the replicated state, 1 .. 2^62 - 1."""
         self._settle_all()
-        settings: list[int] = [self.max_open_orders, self.rate_commands, self.rate_window_ms]
+        defaults, kept = self.defaults, self.kept
+        settings: list[int] = [defaults.max_open_orders, defaults.rate_commands, defaults.rate_window_ms]
         counters: list[int] = [
             self.arrivals,
             self.next_id,
@@ -156,19 +168,19 @@ class Book:
             int(self.is_halted),
             int(self.awaits_resume),
         ]
-        settings += [int(self.has_accounts), self.max_stops, self.finished_kept]
-        counters += [self.finished, self.finished_hash, self.reserved.checksum, self.ledger.mixed()]
+        settings += [int(self.has_accounts), defaults.max_stops, kept.most_of_one]
+        counters += [kept.count, kept.checksum, self.reserved.checksum, self.ledger.state_hash()]
         counters += [self.suspensions.checksum, self.revocations.checksum, self.revocations.horizon]
-        counters += [pair.place for pair in self.busy.values()]
+        counters += [pair.index for pair in self.busy.values()]
         total = (self.orders_hash + self.traders_hash) & HASH_MASK
         total = (total + mix_integers(settings + counters)) & HASH_MASK
-        for pair in self.places:
-            total = (total + pair.mixed()) & HASH_MASK
+        for pair in self.pairs_by_index:
+            total = (total + pair.state_hash()) & HASH_MASK
         for order in self.unfinished.values():
             total = (total + mix_integers([order.number, order.kind, order.time_in_force])) & HASH_MASK
-        total = (total + self.pending.mixed()) & HASH_MASK
+        total = (total + self.pending.state_hash()) & HASH_MASK
         if self.has_mailboxes:
-            total = (total + self.mailboxes.mixed()) & HASH_MASK
+            total = (total + self.mailboxes.state_hash()) & HASH_MASK
         return total or 1
 
     def pair_of(self, name: Name) -> Pair | None:
@@ -181,7 +193,7 @@ class Book:
         """Add a pair. It may replace a freed one of its name."""
         self.pairs.pop(pair.name, None)
         self.pairs[pair.name] = pair
-        self.places.append(pair)
+        self.pairs_by_index.append(pair)
 
     def is_busy(self, pair: Pair) -> bool:
         return bool(self.busy) and pair.name in self.busy
@@ -292,7 +304,7 @@ class Book:
         if order.expiry != c.NEVER:
             self.expiries.add((order.expiry, order.arrival, order))
             self.size += c.EXPIRY_BYTES
-        contribution = order.mixed()
+        contribution = order.state_hash()
         order.contribution = contribution
         self.orders_hash = (self.orders_hash + contribution) & HASH_MASK
 
@@ -369,7 +381,7 @@ class Book:
 
     def rehash(self, order: LiveOrder) -> None:
         """Update the state hash after the quantity of a resting order has changed."""
-        contribution = order.mixed()
+        contribution = order.state_hash()
         self.orders_hash = (self.orders_hash - order.contribution + contribution) & HASH_MASK
         order.contribution = contribution
 
@@ -428,12 +440,12 @@ class Book:
 
     # Traders
 
-    def trader_named(self, name: str) -> Trader:
+    def trader_named(self, name: str) -> TraderState:
         """Return the trader with this name. If it is unknown, return a new one without registering it."""
         trader = self.traders.get(name)
-        return Trader(name) if trader is None else trader
+        return TraderState(name) if trader is None else trader
 
-    def trader_of(self, name: Name) -> Trader:
+    def trader_of(self, name: Name) -> TraderState:
         """Like ``trader_named``, but usually without a lookup. An idle trader is reused, since it equals a new one."""
         trader = name.trader
         if trader is None:
@@ -442,7 +454,7 @@ class Book:
             trader = name.trader = self.traders.get(name.text, trader)
         return trader
 
-    def register(self, trader: Trader) -> None:
+    def register(self, trader: TraderState) -> None:
         if not trader.is_registered:
             trader.is_registered = True
             self.size += c.TRADER_BYTES
@@ -456,12 +468,12 @@ class Book:
         self.register(trader)
         self.forget_idle(trader)
 
-    def set_timer(self, trader: Trader, deadline: i64) -> None:
+    def set_timer(self, trader: TraderState, deadline: i64) -> None:
         self.timers.set(trader, deadline)
         self.touch(trader)
         self.forget_idle(trader)
 
-    def touch(self, trader: Trader) -> None:
+    def touch(self, trader: TraderState) -> None:
         """Record that a trader's balances, limits, timer or rate window changed. The hash is updated later."""
         self.register(trader)
         if not trader.is_dirty:
@@ -470,120 +482,20 @@ class Book:
             if len(self.dirty) >= _MANY_DIRTY:
                 self._settle_all()
 
-    def forget_idle(self, trader: Trader) -> None:
+    def forget_idle(self, trader: TraderState) -> None:
         if trader.is_registered and trader.is_idle():
             trader.is_registered = False
             self.size -= c.TRADER_BYTES
             del self.traders[trader.name]
             self.directory.drop(trader)
 
-    def check_capacity(self, trader: Trader, companions: i64) -> i64:
-        """Return OK if the trader may have another open order after ``companions`` more, and otherwise the reason."""
-        if self.size >= self.room:
-            return c.BOOK_FULL
-        limit = trader.max_open_orders if trader.max_open_orders >= 0 else self.max_open_orders
-        if 0 < limit <= trader.open_orders + companions:
-            return c.TOO_MANY_OPEN_ORDERS
-        if exceeds_share(trader.memory(), self.size, self.room) and trader.max_open_orders <= 0:
-            return c.SHARE_OF_BOOK_FULL
-        return c.OK
-
-    def may_move(self, trader: Trader) -> bool:
-        """Return whether an amend may move an order. Its new level must not take the room of small traders."""
-        return self.may_grow(trader, trader.memory()) or trader.open_orders == 1
-
-    def may_grow(self, trader: Trader, own: i64) -> bool:
-        """Return whether a trader that uses ``own`` bytes may add some. The last quarter is for small traders."""
-        return self.size < self.room - (self.room >> 2) or trader.max_open_orders > 0 or is_little(own, self.room)
-
-    # Rates
-
-    def count(self, trader: Trader, cost: i64) -> None:
-        """Count towards the trader's rate limit, if it has one. What exceeds it is a debt for the next windows."""
-        if self._rate_limit(trader):
-            self._charge(trader, cost)
-
-    def count_without_debt(self, trader: Trader) -> None:
-        """Count a command that the rate cannot prevent. With a debt, a client's retries would lock it out for ever."""
-        if self._rate_limit(trader) and not self.is_over_rate(trader):
-            self._charge(trader, 1)
-
-    def use_match(self, trader: Trader) -> None:
-        """Use a match of the batch for a trader's order."""
-        self.matches_left -= 1
-        self.takers.append(trader)
-
-    def count_matches(self, is_busy: bool) -> None:
-        """End a step of the batch. If it can keep pairs busy, its matches count for traders without a rate limit."""
-        if is_busy:
-            for taker in self.takers:
-                trader = self.traders.get(taker.name, taker)  # an idle one may have been replaced
-                if not self._rate_limit(trader):
-                    self._charge(trader, 1)
-        if self.takers:
-            self.takers = []
-
-    def is_over_rate(self, trader: Trader) -> bool:
-        if trader.window_end == 0 or (self.role == c.ADMIN and not self._rate_limit(trader)):
-            return False  # a file of commands, which an admin runs, may have no clock that ends a debt
-        self._advance_window(trader)
-        return trader.window_count >= self._window_of(trader)[0]
-
-    def close_windows(self) -> None:
-        """Close a limited number of rate windows that have ended."""
-        windows = self.windows
-        left: i64 = c.EXPIRIES_PER_BATCH
-        while left > 0 and windows:
-            end, name = windows[0]
-            if end > self.elapsed:
-                break
-            heappop(windows)
-            trader = self.traders.get(name)
-            if trader is not None and trader.window_end == end:  # otherwise a newer window has replaced it
-                left -= 1
-                self._advance_window(trader)
-
-    def _rate_limit(self, trader: Trader) -> i64:
-        return trader.rate_commands if trader.rate_commands >= 0 else self.rate_commands
-
-    def _window_of(self, trader: Trader) -> tuple[i64, i64]:
-        """Return how much a window of the trader allows, and its length in ms."""
-        limit = self._rate_limit(trader)
-        if limit == 0:
-            return c.BUSY_MATCHES_PER_SECOND, 1000
-        return limit, trader.rate_window_ms if trader.rate_window_ms >= 0 else self.rate_window_ms
-
-    def _charge(self, trader: Trader, cost: i64) -> None:
-        self._advance_window(trader)
-        if trader.window_end == 0:
-            trader.window_end = self.elapsed + self._window_of(trader)[1]
-            heappush(self.windows, (trader.window_end, trader.name))
-        trader.window_count += cost
-        self.touch(trader)
-
-    def _advance_window(self, trader: Trader) -> None:
-        """If the trader's window has ended, carry its debt into the present one, or else close it."""
-        if not 0 < trader.window_end <= self.elapsed:
-            return
-        limit, length = self._window_of(trader)
-        ended = (self.elapsed - trader.window_end) // length + 1
-        if ended <= (trader.window_count - 1) // limit:
-            trader.window_count -= ended * limit
-            trader.window_end += ended * length
-            heappush(self.windows, (trader.window_end, trader.name))
-        else:
-            trader.window_end = 0
-            trader.window_count = 0
-        self.touch(trader)
-        self.forget_idle(trader)
-
     def _settle_all(self) -> None:
         for trader in self.dirty:
             self._settle(trader)
         self.dirty = []
 
-    def _settle(self, trader: Trader) -> None:
-        contribution = trader.mixed()
+    def _settle(self, trader: TraderState) -> None:
+        contribution = trader.state_hash()
         self.traders_hash = (self.traders_hash - trader.contribution + contribution) & HASH_MASK
         trader.contribution = contribution
         trader.is_dirty = False

@@ -29,7 +29,7 @@ from mypy_extensions import i64, mypyc_attr
 
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.codec import decode_commands
-from orderbook.book.state.orders import Trader
+from orderbook.book.state.orders import TraderState
 from orderbook.book.state.pairs import Pair
 
 INVALID: Final = -1
@@ -58,7 +58,7 @@ class Name:
     def __init__(self, text: str, value: i64) -> None:
         self.is_valid_trader: Final = 0 < len(text) <= c.MAX_TRADER
         self.text: Final = text
-        self.trader: Trader | None = None  # the last results of ``Book.trader_of`` and ``Book.pair_of``
+        self.trader: TraderState | None = None  # the last results of ``Book.trader_of`` and ``Book.pair_of``
         self.pair: Pair | None = None
         self.value: Final = value  # of a field with this string
         self.length: i64 = 0  # for ``scan``: the number of bytes, and the first and last eight of them

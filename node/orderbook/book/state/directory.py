@@ -12,7 +12,7 @@ from typing import Any, Final, final
 from mypy_extensions import i64
 from sortedcontainers import SortedList
 
-from orderbook.book.state.orders import Trader
+from orderbook.book.state.orders import TraderState
 
 _SORTED: Final = -1
 
@@ -24,14 +24,14 @@ class Directory:
     def __init__(self) -> None:
         self.names: Final[Any] = SortedList()  # right only if ``catch_up`` has returned True
         self.suspended: Final[Any] = SortedList()  # always right
-        self._unsorted: Final[list[Trader]] = []  # missing in ``names``; each is at its ``slot``
+        self._unsorted: Final[list[TraderState]] = []  # missing in ``names``; each is at its ``slot``
         self._dropped: Final[list[str]] = []  # still in ``names``
 
-    def add(self, trader: Trader) -> None:
+    def add(self, trader: TraderState) -> None:
         trader.slot = len(self._unsorted)
         self._unsorted.append(trader)
 
-    def drop(self, trader: Trader) -> None:
+    def drop(self, trader: TraderState) -> None:
         if trader.slot == _SORTED:
             self._dropped.append(trader.name)
             return
@@ -51,7 +51,7 @@ class Directory:
                 self.names.add(trader.name)
         return not self._dropped and not self._unsorted
 
-    def note_suspension(self, trader: Trader) -> None:
+    def note_suspension(self, trader: TraderState) -> None:
         """Call this after setting ``is_suspended``."""
         self.suspended.discard(trader.name)
         if trader.is_suspended:

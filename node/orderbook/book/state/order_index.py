@@ -63,9 +63,9 @@ class OrderIndex:
         order of each bucket is loaded, which is usually the right one.
         """
         buckets: list[Any] = self._buckets  # untyped, because a type check would wait for the order
-        places = vec[i64]([self._bucket_of(number) for number in numbers])
-        places = vec[i64]([place for place in places if buckets[place] is not None])
-        orders: list[LiveOrder] = [buckets[place] for place in places]
+        indexes = vec[i64]([self._bucket_of(number) for number in numbers])
+        indexes = vec[i64]([index for index in indexes if buckets[index] is not None])
+        orders: list[LiveOrder] = [buckets[index] for index in indexes]
         self._load_whole(orders)
         for order in orders:
             self._load(order.previous)

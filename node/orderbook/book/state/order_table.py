@@ -2,8 +2,8 @@
 
 Nearly every command finishes an order and drops an old one. If those were objects, each drop would wait for main
 memory. Here a drop touches nothing: the finished orders of a trader have serial numbers, and a row is free if its
-number is at most ``Trader.dropped``. New orders take the free rows in a circle, which the processor reads ahead. At
-least half of the rows are free.
+number is at most ``TraderState.dropped``. New orders take the free rows in a circle, which the processor reads ahead.
+At least half of the rows are free.
 
 The position of a row never affects events, snapshots or the state hash.
 """
@@ -16,7 +16,7 @@ from librt.vecs import append, vec
 from mypy_extensions import i64
 
 from orderbook.book._compiled import u8
-from orderbook.book.state.orders import Details, LiveOrder, Trader
+from orderbook.book.state.orders import Details, LiveOrder, TraderState
 from orderbook.book.state.pairs import Pair
 
 _WIDTH: Final = 13
@@ -28,7 +28,7 @@ class OrderTable:
 
     def __init__(self) -> None:
         self._cells = vec[i64]()
-        self._owners: Final[list[Trader]] = []  # by row
+        self._owners: Final[list[TraderState]] = []  # by row
         self._last: i64 = 0  # the row that was reused last
 
     def add(self, order: LiveOrder, serial: i64, kept: i64) -> None:
@@ -44,7 +44,7 @@ class OrderTable:
         cells[at + 12] = _pack_codes(order)
         trader.last_row = row
 
-    def orders_of(self, trader: Trader, count: i64, pairs: list[Pair], number: i64) -> dict[int, LiveOrder]:
+    def orders_of(self, trader: TraderState, count: i64, pairs: list[Pair], number: i64) -> dict[int, LiveOrder]:
         """Return a trader's last ``count`` orders by serial number. Unless ``number`` is 0, only those with that id."""
         orders: dict[int, LiveOrder] = {}
         row = trader.last_row
@@ -55,7 +55,7 @@ class OrderTable:
             row = self._cells[at + 1]
         return orders
 
-    def _read(self, at: i64, trader: Trader, pairs: list[Pair]) -> LiveOrder:
+    def _read(self, at: i64, trader: TraderState, pairs: list[Pair]) -> LiveOrder:
         cells = self._cells
         order = _unpack_codes(cells[at + 12], trader, pairs)
         order.number = cells[at + 2]
@@ -67,13 +67,13 @@ class OrderTable:
             order.details.fee = fee
         return order
 
-    def _new_row(self, trader: Trader) -> i64:
+    def _new_row(self, trader: TraderState) -> i64:
         for _cell in range(_WIDTH):
             self._cells = append(self._cells, 0)
         self._owners.append(trader)
         return len(self._owners) - 1
 
-    def _free_row(self, trader: Trader) -> i64:
+    def _free_row(self, trader: TraderState) -> i64:
         row = self._last
         while True:
             row += 1
@@ -88,10 +88,10 @@ class OrderTable:
 def _pack_codes(order: LiveOrder) -> i64:
     terms = i64(order.kind | order.time_in_force << 4) | i64(order.self_trade) << 8 | i64(order.post_only) << 12
     end = i64(order.status) << 16 | i64(order.reason) << 24
-    return terms | end | i64(order.side.is_bid) << 32 | order.side.pair.place << 33
+    return terms | end | i64(order.side.is_bid) << 32 | order.side.pair.index << 33
 
 
-def _unpack_codes(codes: i64, trader: Trader, pairs: list[Pair]) -> LiveOrder:
+def _unpack_codes(codes: i64, trader: TraderState, pairs: list[Pair]) -> LiveOrder:
     pair = pairs[codes >> 33]
     order = LiveOrder(pair.bids if codes >> 32 & 1 else pair.asks, trader)
     order.kind, order.time_in_force, order.self_trade = u8(codes & 0xF), u8(codes >> 4 & 0xF), u8(codes >> 8 & 0xF)

@@ -49,7 +49,7 @@ def pack_text(text: str) -> bytes:
 
 @final
 @mypyc_attr(acyclic=True)
-class Trader:
+class TraderState:
     """The orders, balances, limits and timers of a trader. The book removes idle traders."""
 
     __slots__ = (
@@ -116,7 +116,7 @@ class Trader:
         return len(self.balances) // 3
 
     def balance(self, asset: i64) -> tuple[i64, i64]:
-        """Return the free and the held units of the asset with this place."""
+        """Return the free and the held units of the asset with this index."""
         if asset >= self.count_assets():
             return 0, 0
         return self.balances[3 * asset], self.balances[3 * asset + 1]
@@ -131,7 +131,7 @@ class Trader:
         """Call this after ``accounts.change_balance``, which adds the asset and marks the hash as outdated."""
         self.balances[3 * asset + 2] = carry
 
-    def mixed(self) -> i64:
+    def state_hash(self) -> i64:
         """Return the trader's part of the state hash, without its orders."""
         total = self._mix_limits()
         if self.has_account:
@@ -351,7 +351,7 @@ class Details:
         if self.client_list_id:
             self.terms_hash = mix_text(self.client_list_id, self.terms_hash)
 
-    def mixed(self) -> i64:
+    def state_hash(self) -> i64:
         terms, trigger = self.terms_hash, self.trigger
         if trigger is not None and trigger.has_started:
             terms = stir(terms, trigger.price)
@@ -374,7 +374,7 @@ class LiveOrder:
         "trader_previous", "updated", "value",
     )  # fmt: skip
 
-    def __init__(self, side: BookSide, trader: Trader) -> None:
+    def __init__(self, side: BookSide, trader: TraderState) -> None:
         # Fields that are used together are adjacent, to reduce cache misses.
         self.previous: LiveOrder | None = None
         self.next: LiveOrder | None = None
@@ -441,7 +441,7 @@ class LiveOrder:
         """Return whether an amend to this price and total quantity asks for nothing new."""
         return price == self.price and quantity <= self.quantity
 
-    def keeps_place(self, price: i64, quantity: i64) -> bool:
+    def keeps_priority(self, price: i64, quantity: i64) -> bool:
         """Return whether such an amend keeps the priority. More quantity of an iceberg changes only its hidden part."""
         is_iceberg = self.details is not None and self.details.display != 0
         return price == self.price and (quantity <= self.quantity or is_iceberg)
@@ -515,7 +515,7 @@ class LiveOrder:
             return 0
         return self.price
 
-    def mixed(self) -> i64:
+    def state_hash(self) -> i64:
         """Return the order's part of the state hash."""
         session = self.session
         number: i64 = 0
@@ -529,9 +529,9 @@ class LiveOrder:
         mixed = stir(stir(mixed, self.value ^ self.fee_rates), number & HASH_MASK)
         if self.details is None:
             return mixed
-        return stir(mixed ^ i64(self.kind + 4 * self.time_in_force + 32 * self.status), self.details.mixed())
+        return stir(mixed ^ i64(self.kind + 4 * self.time_in_force + 32 * self.status), self.details.state_hash())
 
-    def mixed_when_finished(self) -> i64:
+    def hash_when_finished(self) -> i64:
         """Hash how an order ended. The rest of a stored order is in its last ``contribution``."""
         outcome = i64(self.status) + 8 * i64(self.reason)
         end = self.updated + _OPEN_WEIGHT * self.open + _ID_WEIGHT * self.number + _OUTCOME_WEIGHT * outcome

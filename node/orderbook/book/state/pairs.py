@@ -60,7 +60,7 @@ class BookSide:
         self.best: Level | None = None  # of ``levels``
         self.open_orders: i64 = 0
         self.volume = 0  # open quantity of all levels; may exceed 64 bits
-        self.gives: i64 = 0  # with accounts, the place of the asset that its orders hold
+        self.gives: i64 = 0  # with accounts, the index of the asset that its orders hold
         self.accepted: i64 = 0
         self.filled: i64 = 0
         self.cancelled: i64 = 0
@@ -91,7 +91,7 @@ class BookSide:
         """Add to the volume. The argument is a Python integer, because a sum of ``i64`` could overflow."""
         self.volume += change
 
-    def has_room(self, price: i64, quantity: i64, standing: i64) -> bool:
+    def level_admits(self, price: i64, quantity: i64, standing: i64) -> bool:
         """Return whether the total of a level is within its limit after ``quantity`` replaces ``standing``."""
         if self.volume < MAX_INTEGER:  # far from the limit
             return True
@@ -126,16 +126,41 @@ class Pair:
     """
 
     __slots__ = (
-        "asks", "base_units", "bids", "collar_bps", "fee_rates", "fills", "is_delisted", "is_halted", "last_price",
-        "last_trade_id", "lot", "max_price", "max_quantity", "max_value", "min_price", "min_quantity", "min_value",
-        "name", "packed_name", "place", "prevent_self_trade", "quote_units", "reference_price", "revision", "stops",
-        "text", "tick", "traded", "triggered",
+        "asks",
+        "base_units",
+        "bids",
+        "collar_bps",
+        "fee_rates",
+        "fills",
+        "index",
+        "is_delisted",
+        "is_halted",
+        "last_price",
+        "last_trade_id",
+        "lot",
+        "max_price",
+        "max_quantity",
+        "max_value",
+        "min_price",
+        "min_quantity",
+        "min_value",
+        "name",
+        "packed_name",
+        "prevent_self_trade",
+        "quote_units",
+        "reference_price",
+        "revision",
+        "stops",
+        "text",
+        "tick",
+        "traded",
+        "triggered",
     )  # fmt: skip
 
-    def __init__(self, name: str, place: i64, tick: str, lot: str, fills_kept: i64) -> None:
+    def __init__(self, name: str, index: i64, tick: str, lot: str, fills_kept: i64) -> None:
         self.name = name
         self.packed_name: Final = pack_text(name)
-        self.place = place  # in the order of definition, from 0
+        self.index = index  # in the order of definition, from 0
         self.tick = tick
         self.lot = lot
         self.text: i64 = mix_text(name, _PAIR_SEED)
@@ -205,14 +230,14 @@ class Pair:
     def count_trade(self, quantity: int) -> None:
         self.traded += quantity
 
-    def mixed(self) -> i64:
+    def state_hash(self) -> i64:
         """Return the pair's part of the state hash, without its orders."""
         increments: list[int] = [mix_text(self.tick, _INCREMENT_SEED), mix_text(self.lot, _INCREMENT_SEED)]
         limits: list[int] = [self.max_quantity, self.min_price, self.max_price, 1 if self.is_halted else 0]
         limits += [1 if self.is_delisted else 0, self.revision]
         fills: list[int] = [self.fills.capacity, self.fills.count, self.fills.chain]
-        trading: list[int] = [*self.controls(), self.last_price, self.last_trade_id, self.stops.mixed()]
-        return mix_integers([self.text, self.place, *increments, *limits, *fills, *trading])
+        trading: list[int] = [*self.controls(), self.last_price, self.last_trade_id, self.stops.state_hash()]
+        return mix_integers([self.text, self.index, *increments, *limits, *fills, *trading])
 
 
 @final
@@ -226,13 +251,13 @@ class _Block:
         self.levels: Final = levels
         self.ranks = ranks
 
-    def place_of(self, rank: i64) -> i64:
+    def index_of(self, rank: i64) -> i64:
         """Return the position of the last level with at most this rank, or -1."""
         ranks = self.ranks
-        place: i64 = len(self.levels) - 1  # loads the list while the search waits for the ranks
-        while place >= 0 and ranks[place] > rank:
-            place -= 1
-        return place
+        index: i64 = len(self.levels) - 1  # loads the list while the search waits for the ranks
+        while index >= 0 and ranks[index] > rank:
+            index -= 1
+        return index
 
 
 @final
@@ -275,20 +300,20 @@ class PriceLevels:
     def get(self, price: i64) -> Level | None:
         rank = self.sign * price
         block = self._blocks[self._block_of(rank)]
-        place = block.place_of(rank)
-        return block.levels[place] if place >= 0 and block.ranks[place] == rank else None
+        index = block.index_of(rank)
+        return block.levels[index] if index >= 0 and block.ranks[index] == rank else None
 
     def get_or_add(self, price: i64) -> Level:
         """Return the level at a price. Add an empty one if there is none."""
         rank = self.sign * price
         number = self._block_of(rank)
         block = self._blocks[number]
-        place = block.place_of(rank)
-        if place >= 0 and block.ranks[place] == rank:
-            return block.levels[place]
+        index = block.index_of(rank)
+        if index >= 0 and block.ranks[index] == rank:
+            return block.levels[index]
         level = Level(price)
-        block.levels.insert(place + 1, level)
-        block.ranks = _insert(block.ranks, place + 1, rank)
+        block.levels.insert(index + 1, level)
+        block.ranks = _insert(block.ranks, index + 1, rank)
         self.count += 1
         if len(block.ranks) == _BLOCK_SIZE:
             self._split(number)
@@ -299,9 +324,9 @@ class PriceLevels:
         rank = self.sign * level.price
         number = self._block_of(rank)
         block = self._blocks[number]
-        place = block.place_of(rank)
-        block.levels.pop(place)
-        block.ranks = pop(block.ranks, place)[0]
+        index = block.index_of(rank)
+        block.levels.pop(index)
+        block.ranks = pop(block.ranks, index)[0]
         self.count -= 1
         if not block.levels and self.count:
             del self._blocks[number]
@@ -328,14 +353,14 @@ class PriceLevels:
         self._floors = _insert(self._floors, number, block.ranks[half])
 
 
-def _insert(values: vec[i64], place: i64, value: i64) -> vec[i64]:
+def _insert(values: vec[i64], index: i64, value: i64) -> vec[i64]:
     """Insert a value. As with ``append``, the result replaces ``values``."""
     at: i64 = len(values)
     values = append(values, value)
-    while at > place:
+    while at > index:
         values[at] = values[at - 1]
         at -= 1
-    values[place] = value
+    values[index] = value
     return values
 
 
@@ -407,8 +432,8 @@ class FillRing:
 
     def _prefetch(self) -> None:
         """Load the objects for the next fills together, so that their cache misses overlap."""
-        for place in range(self.oldest, min(self.oldest + _PREFETCHED, self.capacity)):
-            trade = self.items[place]
+        for index in range(self.oldest, min(self.oldest + _PREFETCHED, self.capacity)):
+            trade = self.items[index]
             self._loaded ^= trade.bid ^ trade.time_ms
 
     def commit(self, trade: Trade) -> None:

@@ -97,17 +97,17 @@ class PendingCancels:
         if cancel is not None and cancel.next is order:
             cancel.next = order.trader_next
 
-    def mixed(self) -> i64:
+    def state_hash(self) -> i64:
         """Return this part of the state hash, which is 0 without running mass cancels."""
         total: i64 = 0
-        for place, pair in enumerate(self.pairs.values()):
-            total = (total + mix_integers([_PAIR_SEED, place, pair.text])) & HASH_MASK
-        for place, id in enumerate(self.sessions):
-            total = (total + mix_integers([_SESSION_SEED, place, id])) & HASH_MASK
-        for place, cancel in enumerate(self.traders.values()):
+        for index, pair in enumerate(self.pairs.values()):
+            total = (total + mix_integers([_PAIR_SEED, index, pair.text])) & HASH_MASK
+        for index, id in enumerate(self.sessions):
+            total = (total + mix_integers([_SESSION_SEED, index, id])) & HASH_MASK
+        for index, cancel in enumerate(self.traders.values()):
             next = cancel.next
             name = mix_text(cancel.trader, _TRADER_SEED)
-            walk: list[int] = [place, name, 1 if cancel.again else 0, 0 if next is None else next.number, cancel.last]
+            walk: list[int] = [index, name, 1 if cancel.again else 0, 0 if next is None else next.number, cancel.last]
             if cancel.reason != REQUESTED:
                 walk.append(cancel.reason)
             total = (total + mix_integers(walk)) & HASH_MASK

@@ -18,7 +18,7 @@ from librt.vecs import append, vec
 from mypy_extensions import i64
 
 from orderbook.book.messages import constants as c
-from orderbook.book.state.orders import Trader
+from orderbook.book.state.orders import TraderState
 from orderbook.book.state.state_hash import HASH_MASK, stir
 
 # The cells of a record
@@ -43,7 +43,7 @@ class _Page:
 
     def __init__(self) -> None:
         self.cells = vec[i64]([0] * ((_IN_PAGE + 1) * _WIDTH))
-        self.owners: Final[list[Trader]] = []
+        self.owners: Final[list[TraderState]] = []
 
 
 @final
@@ -60,17 +60,17 @@ class Reservations:
         self._mask: i64 = 0  # the fewest bits that number all buckets
         self._key: i64 = hash("reservations") & HASH_MASK
 
-    def admits(self, trader: Trader, room: i64) -> bool:
+    def admits(self, trader: TraderState, capacity: i64) -> bool:
         """Return whether a trader may use another id.
 
         The first condition rejects the largest users first (the dynamic threshold of Choudhury and Hahne, 1998). The
         second one admits small users even if others have taken all, until their records end.
         """
-        most = room // c.ROOM_PER_RESERVED
+        most = capacity // c.CAPACITY_PER_RESERVED
         own = trader.reserved
         return own < _TIMES_FREE * (most - self.count) or own * _PART_OF_SHARE * self.traders <= most
 
-    def find(self, trader: Trader, digest: tuple[i64, i64]) -> i64:
+    def find(self, trader: TraderState, digest: tuple[i64, i64]) -> i64:
         """Return the order id of the trader's newest record with this digest, or 0."""
         high, low = digest
         serial = self._buckets[self._bucket_of(high, low)]
@@ -82,7 +82,7 @@ class Reservations:
             serial = cells[at + _OLDER]
         return 0
 
-    def add(self, trader: Trader, digest: tuple[i64, i64], order_id: i64, until: i64) -> None:
+    def add(self, trader: TraderState, digest: tuple[i64, i64], order_id: i64, until: i64) -> None:
         high, low = digest
         serial = self._first + self.count
         if serial & _IN_PAGE == 0:
@@ -96,7 +96,7 @@ class Reservations:
         if self.count > _RECORDS_PER_BUCKET * len(self._buckets):
             self._split()
 
-    def end_oldest(self, now: i64) -> Trader | None:
+    def end_oldest(self, now: i64) -> TraderState | None:
         """Remove the oldest record if it is due, and return its trader."""
         if self.count == 0:
             return None
@@ -109,20 +109,20 @@ class Reservations:
             self._pages.pop(0)
         return page.owners[serial & _IN_PAGE]
 
-    def rows(self, places: dict[str, int]) -> Iterator[list[int]]:
-        """Yield the place of the trader, the halves of the digest, the order id and the end, oldest first."""
+    def rows(self, trader_indexes: dict[str, int]) -> Iterator[list[int]]:
+        """Yield the index of the trader, the halves of the digest, the order id and the end, oldest first."""
         for serial in range(int(self._first), int(self._first + self.count)):
-            yield self._row(serial, places)
+            yield self._row(serial, trader_indexes)
 
     def discard(self) -> bool:
         """Free some pages of a table that is no longer used. Return whether more remain."""
         del self._pages[-_IN_PAGE:]
         return bool(self._pages)
 
-    def _row(self, serial: i64, places: dict[str, int]) -> list[int]:
+    def _row(self, serial: i64, trader_indexes: dict[str, int]) -> list[int]:
         page, at = self._page_of(serial), (serial & _IN_PAGE) * _WIDTH
-        cells, place = page.cells, places[page.owners[serial & _IN_PAGE].name]
-        return [place, cells[at + _HIGH], cells[at + _LOW], cells[at + _ORDER], cells[at + _UNTIL]]
+        cells, index = page.cells, trader_indexes[page.owners[serial & _IN_PAGE].name]
+        return [index, cells[at + _HIGH], cells[at + _LOW], cells[at + _ORDER], cells[at + _UNTIL]]
 
     def _page_of(self, serial: i64) -> _Page:
         return self._pages[(serial >> _PAGE_BITS) - (self._first >> _PAGE_BITS)]

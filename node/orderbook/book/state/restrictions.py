@@ -2,24 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple, final
+from typing import Final, final
 
 from mypy_extensions import i64
 
 from orderbook.book.messages import constants as c
+from orderbook.book.messages.queries import Suspension
 from orderbook.book.state.state_hash import HASH_MASK, mix_integers, mix_text
 
 _SUSPENSION_SEED: Final = 31
 _REASON_SEED: Final = 32
 _REVOCATION_SEED: Final = 33
-
-
-class Suspension(NamedTuple):
-    """Why a trader is suspended, whether its withdrawals are frozen too, and the log time of the start."""
-
-    reason: str
-    freeze_withdrawals: bool
-    since_ms: int
 
 
 @final

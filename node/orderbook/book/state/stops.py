@@ -21,7 +21,7 @@ from mypy_extensions import i64
 
 from orderbook.book.messages.constants import NEVER
 from orderbook.book.state.minimum_tree import MinimumTree
-from orderbook.book.state.orders import LiveOrder, Trader, Trigger
+from orderbook.book.state.orders import LiveOrder, TraderState, Trigger
 from orderbook.book.state.state_hash import mix_integers
 
 _FEW_SLOTS: Final = 16
@@ -64,7 +64,7 @@ class Stops:
         if len(self._slots) == self._size:
             self._compact()
         self.count += 1
-        trigger = self._place(order)
+        trigger = self._assign_slot(order)
         if trigger.moves():
             self._trailing.append(trigger)
         if trigger.fired_by:  # from a snapshot
@@ -91,7 +91,7 @@ class Stops:
             self._head += 1
         return self._slots[self._head]
 
-    def count_trailing(self, trader: Trader) -> tuple[i64, i64]:
+    def count_trailing(self, trader: TraderState) -> tuple[i64, i64]:
         """Return the number of all trailing stops, and of those of one trader."""
         own: i64 = 0
         for trigger in self._trailing:
@@ -139,7 +139,7 @@ class Stops:
         assert order is not None
         return order
 
-    def mixed(self) -> i64:
+    def state_hash(self) -> i64:
         """Return this part of the state hash: all that changes without a change of an order."""
         values: list[int] = [self.lowest, self.highest, self.centre, self.exhausted]
         for trade_id, price in self.fills:
@@ -176,7 +176,7 @@ class Stops:
             tree = self._trees[number] = MinimumTree(self._size)
         return tree
 
-    def _place(self, order: LiveOrder) -> Trigger:
+    def _assign_slot(self, order: LiveOrder) -> Trigger:
         trigger = trigger_of(order)
         trigger.slot = len(self._slots)
         self._slots.append(order)
@@ -193,7 +193,7 @@ class Stops:
         self._trees = [None] * _TREES
         for order in orders:
             if order is not None:
-                self._place(order)
+                self._assign_slot(order)
 
 
 def trigger_of(order: LiveOrder) -> Trigger:

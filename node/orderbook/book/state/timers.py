@@ -8,7 +8,7 @@ from typing import Final, final
 from mypy_extensions import i64
 
 from orderbook.book.messages.constants import NEVER
-from orderbook.book.state.orders import Trader
+from orderbook.book.state.orders import TraderState
 
 _FEW_STALE: Final = 64
 
@@ -21,15 +21,15 @@ class Timers:
 
     def __init__(self) -> None:
         self.earliest: i64 = NEVER
-        self._traders: Final[dict[str, Trader]] = {}
+        self._traders: Final[dict[str, TraderState]] = {}
         self._heap: list[tuple[int, str]] = []
 
-    def first(self) -> Trader:
+    def first(self) -> TraderState:
         """Return the trader with the ``earliest`` deadline."""
         _, name = self._heap[0]
         return self._traders[name]
 
-    def set(self, trader: Trader, deadline: i64) -> None:
+    def set(self, trader: TraderState, deadline: i64) -> None:
         """Replace the deadline of a trader. 0 stops its timer."""
         trader.deadline = deadline
         if deadline:

@@ -11,7 +11,7 @@ from typing import Annotated
 import typer
 
 from orderbook.book import Cancelled
-from orderbook.book.rules.administration import is_pair_name
+from orderbook.book.messages.names import is_pair_name
 from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run, with_credentials
 from orderbook.cli.framework.program import Subcommands
 from orderbook.cli.framework.tables import PlainTable, print_json, print_result, show

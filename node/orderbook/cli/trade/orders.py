@@ -9,7 +9,7 @@ import typer
 
 from orderbook.book import FindOrder, OrderState
 from orderbook.book.messages.constants import MAX_TIMEOUT_MS
-from orderbook.book.reads.lists import MAX_PAGE
+from orderbook.book.messages.queries import MAX_PAGE
 from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
 from orderbook.cli.framework.options import After, Key, PairFilter, PairOption, TraderName, new_key, one_pair
 from orderbook.cli.framework.order_text import Pairs, finished_table, open_table, print_events

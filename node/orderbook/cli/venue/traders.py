@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import typer
 
 from orderbook.book import Suspension
-from orderbook.book.reads.lists import MAX_PAGE
+from orderbook.book.messages.queries import MAX_PAGE
 from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, fail, run
 from orderbook.cli.framework.options import After
 from orderbook.cli.framework.tables import PlainTable, print_json, print_next, print_result, printable, show

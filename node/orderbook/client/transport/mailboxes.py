@@ -22,7 +22,7 @@ from orderbook.book import (
     typed,
 )
 from orderbook.book.messages.raw_events import KIND, LAYOUTS, OFFSET
-from orderbook.book.state.mailboxes import typed_item
+from orderbook.book.messages.mailbox_items import typed_item
 from orderbook.client.errors import ApiRejected, GroupError, MailboxLost, RequestRejected, Unavailable
 from orderbook.client.transport.batches import CLOSE_SECONDS, Batches
 from orderbook.client.transport.order_stream import OrderStream

@@ -13,9 +13,10 @@ from typing import Any
 
 import msgspec
 
-from orderbook.book.reads.queries import PACKED_LEVEL, PackedLevels
-from orderbook.protocol.feed_frames import FeedFrameKind, encode_feed_frame
+from orderbook.book.messages.queries import PACKED_LEVEL, PackedLevels
+from orderbook.protocol.feed_frames import FeedFrameKind
 from orderbook.protocol.market_data import EventSequence
+from orderbook.server.feeds.encoding import encode_feed_frame
 from orderbook.server.feeds.packets import Packet, PacketCache
 from orderbook.server.feeds.recent_events import RecentEvents
 from orderbook.server.feeds.view import Changes, ViewKey, add_change

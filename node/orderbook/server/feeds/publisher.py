@@ -28,9 +28,10 @@ from typing import NamedTuple
 
 from orderbook.book import Pairs
 from orderbook.book.messages.constants import FILL
-from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, encode_feed_frame
+from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest
 from orderbook.server.feeds.audit import Change, GroupChanges, member_changes
 from orderbook.server.feeds.book_drafts import BookDrafts, ChangesDraft, SnapshotDraft
+from orderbook.server.feeds.encoding import encode_feed_frame
 from orderbook.server.feeds.packets import Packet, PacketCache, SubscriberConnection, public_events, with_audit_trail
 from orderbook.server.feeds.recent_events import EVENT_BYTES, RecentEvents
 from orderbook.server.feeds.view import ViewKey

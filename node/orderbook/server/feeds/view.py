@@ -27,8 +27,9 @@ from orderbook.book.messages.constants import FILL
 from orderbook.book.messages.levels import level_changes
 from orderbook.book.messages.raw_events import LAYOUTS, public, traders_of
 from orderbook.book.reads.visibility import private
-from orderbook.protocol.feed_frames import FeedKind, encode_event, encode_events_frame
+from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import EventSequence
+from orderbook.server.feeds.encoding import encode_event, encode_events_frame
 from orderbook.server.feeds.recent_events import AppliedEvents
 from raftgroup.roles import Role
 from raftgroup.state_machine import RawEvent

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from prometheus_client.core import Metric
 
 from orderbook.book import RejectReason
-from orderbook.book.reads.queries import SideStatistics, Statistics
+from orderbook.book.messages.queries import SideStatistics, Statistics
 from orderbook.server.metrics.families import Family, Row
 
 OUTCOMES = ("accepted", "filled", "cancelled", "expired", "amended", "rejected")
@@ -96,8 +96,8 @@ def book_metrics(statistics: Statistics) -> Iterator[Metric]:
     yield MAILBOXES.of(statistics.mailboxes)
     yield MAILBOX_BYTES.of(statistics.mailbox_bytes)
     yield UNSENT_DROPPED.of(statistics.unsent_items_dropped)
-    if statistics.room:  # known from the first entry on
-        yield BOOK_MAX_BYTES.of(statistics.room)
+    if statistics.capacity:  # known from the first entry on
+        yield BOOK_MAX_BYTES.of(statistics.capacity)
         yield MAX_REFERENCES.of(statistics.references.limit)
 
 

@@ -11,7 +11,8 @@ from itertools import accumulate
 from typing import cast
 
 from orderbook.book import OrderBook
-from orderbook.book.state.mailboxes import Key, PackedItems
+from orderbook.book.messages.mailbox_items import PackedItems
+from orderbook.book.state.mailboxes import Key
 from orderbook.protocol.order_frames import DoneReply, ItemsReply, Read, RejectedReply, Reply, UnavailableReply
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica.replica import Phase

@@ -8,8 +8,8 @@ from msgspec import Raw
 from pydantic import Field, StringConstraints
 
 from orderbook.book import DropMailbox, Mailboxes, MailboxPage, OrderStatus
+from orderbook.book.messages.mailbox_items import PackedItems, unpack_item
 from orderbook.book.reads.event_json import event_json
-from orderbook.book.state.mailboxes import PackedItems, unpack_item
 from orderbook.protocol import fields as f
 from orderbook.protocol import patterns, responses
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route, document_of, read_at

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from orderbook.book import Assets, Limits, Pairs, TopOfBook, to_json
+from orderbook.book.messages.queries import KeptFills
 from orderbook.book.messages.raw_events import public
-from orderbook.book.reads.queries import KeptFills
 from orderbook.book.reads.visibility import private
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, PairPath, Reading

@@ -8,7 +8,7 @@ from pydantic import BeforeValidator, Field, StringConstraints
 
 from orderbook.book import Assets, CloseAccount, HasAccount, OpenAccount, OpenOrders, Traders
 from orderbook.book.messages.constants import MAX_TRADER
-from orderbook.book.reads.lists import MAX_PAGE, ORDER_CURSOR, TraderView
+from orderbook.book.messages.queries import MAX_PAGE, ORDER_CURSOR, TraderView
 from orderbook.protocol import fields as f
 from orderbook.protocol import responses
 from orderbook.protocol.strict import whole_number

@@ -16,7 +16,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from orderbook.book.messages.constants import BID, NEVER
-from orderbook.book.state.orders import Details, LiveOrder, Trader, Trigger
+from orderbook.book.state.orders import Details, LiveOrder, TraderState, Trigger
 from orderbook.book.state.pairs import Pair
 
 SESSION_AT: Final = 7
@@ -30,7 +30,7 @@ def to_row(order: LiveOrder, traders: dict[str, int]) -> tuple[Any, ...]:
     session = 0 if order.session is None else order.session.id
     expiry = None if order.expiry == NEVER else order.expiry
     terms = order.self_trade + (_POST_ONLY if order.post_only else 0)
-    where = (order.number, side.pair.place, side.code, order.price, order.quantity, order.open)
+    where = (order.number, side.pair.index, side.code, order.price, order.quantity, order.open)
     row = (*where, traders[order.trader.name], session, order.arrival, expiry, terms)
     codes = (order.kind, order.time_in_force, order.status, order.reason)
     details = None if order.details is None else _details_row(order.details)
@@ -54,7 +54,7 @@ def has_partner(row: tuple[Any, ...]) -> bool:
     return isinstance(details, tuple) and bool(details[_HAS_PARTNER_AT])
 
 
-def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[Trader]) -> LiveOrder:
+def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[TraderState]) -> LiveOrder:
     """Create an order without its session, its hold and its partner."""
     number, pair, side, price, total, open_, trader, _, arrival, expiry, terms, *rest = row
     order = LiveOrder(pairs[pair].bids if side == BID else pairs[pair].asks, traders[trader])
@@ -70,7 +70,7 @@ def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[Trader]) -> 
     return order
 
 
-def _load_details(row: tuple[Any, ...], trader: Trader, is_bid: bool) -> Details:
+def _load_details(row: tuple[Any, ...], trader: TraderState, is_bid: bool) -> Details:
     details = Details()
     details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id, *state = row
     details.hidden, details.fee, _, trigger, details.client_list_id, details.is_delivered, details.reuses_id = state

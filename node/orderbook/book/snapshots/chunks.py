@@ -9,15 +9,15 @@ b    once, without rows: format, arrivals, next id, is halted, max open orders, 
 a    assets: name, decimals, supply
 p    pairs: name, tick, lot, fills kept, max quantity, min price, max price, is halted, the centre and the
      exhausted sides of its stops, is delisted, revision, fills, chain, last price, last trade id, controls
-f    the place of a pair, and its fills, oldest first: log index, ordinal, event
+f    the index of a pair, and its fills, oldest first: log index, ordinal, event
 u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
-q    the place of a pair, and the fills that triggered its stops: trade id, price
+q    the index of a pair, and the fills that triggered its stops: trade id, price
 t    traders, by name: name, has account, max open orders, rate commands, rate window, window end, window count,
      max stops, is suspended, deadline
 s    suspensions: trader, reason, whether withdrawals are frozen, since
 v    revocations, oldest first: name, first valid time of issue
 m    balances: trader, asset, free, held, carry
-w    open withdrawals: the fields of a ``Request``
+w    open withdrawals: the fields of a ``Withdrawal``
 d    runs of records, see ``references``
 o    open orders, see ``order_rows``
 k    kept orders, by trader in turn
@@ -43,16 +43,16 @@ import msgpack
 from mypy_extensions import i64
 
 from orderbook.book.messages.constants import OK, STATUS_WAITING
-from orderbook.book.order_rows import SESSION_AT, from_row, has_partner, to_row
+from orderbook.book.messages.queries import Suspension
 from orderbook.book.rules.accounts import change_balance, need
 from orderbook.book.rules.assets import connect_assets
 from orderbook.book.rules.finished import keep, kept_orders, reserve
+from orderbook.book.snapshots.order_rows import SESSION_AT, from_row, has_partner, to_row
 from orderbook.book.state.book import Book
-from orderbook.book.state.ledger import Request
-from orderbook.book.state.orders import LiveOrder, Trader
+from orderbook.book.state.ledger import Withdrawal
+from orderbook.book.state.orders import LiveOrder, TraderState
 from orderbook.book.state.pairs import Pair
 from orderbook.book.state.pending_cancels import TraderCancel
-from orderbook.book.state.restrictions import Suspension
 from raftgroup.packing import unpack
 
 FORMAT = 1
@@ -62,7 +62,7 @@ _TRADERS_PER_CHUNK = 160
 _SHORT_ROWS_PER_CHUNK = 600
 _ORDERS_PER_CHUNK = 180
 _CANCELS_PER_CHUNK = 50
-_REQUESTS_PER_CHUNK = 48
+_WITHDRAWALS_PER_CHUNK = 48
 _RESTRICTIONS_PER_CHUNK = 32
 _RECORDS_PER_RUN = 32
 _RUNS_PER_CHUNK = 60
@@ -70,31 +70,32 @@ _RUNS_PER_CHUNK = 60
 
 def dump(book: Book) -> Iterator[bytes]:
     """Yield the state in chunks of at most 64 KiB. The book must not change meanwhile."""
-    settings: list[int] = [book.max_open_orders, book.rate_commands, book.rate_window_ms]
-    settings += [book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts]
+    defaults = book.defaults
+    settings: list[int] = [defaults.max_open_orders, defaults.rate_commands, defaults.rate_window_ms]
+    settings += [defaults.max_stops, book.kept.most_of_one, book.kept.checksum, book.has_accounts]
     settings += [book.trade_floor, book.awaits_resume, book.ledger.reference_days, book.ledger.references.horizon]
     yield _packed("b", [FORMAT, book.arrivals, book.next_id, book.is_halted, *settings, book.revocations.horizon])
     assets = [(asset.name, asset.decimals, asset.supply) for asset in book.ledger.assets.values()]
     yield from _chunks("a", [], assets, _SHORT_ROWS_PER_CHUNK)
-    yield from _chunks("p", [], [_pair_row(pair) for pair in book.places], _PAIRS_PER_CHUNK)
+    yield from _chunks("p", [], [_pair_row(pair) for pair in book.pairs_by_index], _PAIRS_PER_CHUNK)
     for pair in book.pairs.values():
-        yield from _chunks("f", [pair.place], pair.fills.oldest_first(), _FILLS_PER_CHUNK)
+        yield from _chunks("f", [pair.index], pair.fills.oldest_first(), _FILLS_PER_CHUNK)
     yield from _chunks("u", [], [_busy_row(book, pair) for pair in book.busy.values()], _SHORT_ROWS_PER_CHUNK)
     for pair in book.busy.values():
-        yield from _chunks("q", [pair.place], pair.stops.fills, _SHORT_ROWS_PER_CHUNK)
+        yield from _chunks("q", [pair.index], pair.stops.fills, _SHORT_ROWS_PER_CHUNK)
     traders = [book.traders[name] for name in sorted(book.traders)]  # a restore then only appends to the directory
     yield from _chunks("t", [], _trader_rows(traders), _TRADERS_PER_CHUNK)
     suspensions = ((name, *suspension) for name, suspension in book.suspensions.by_trader.items())
     yield from _chunks("s", [], suspensions, _RESTRICTIONS_PER_CHUNK)
     yield from _chunks("v", [], book.revocations.by_name.items(), _RESTRICTIONS_PER_CHUNK)
-    places = {trader.name: place for place, trader in enumerate(traders)}
+    trader_indexes = {trader.name: index for index, trader in enumerate(traders)}
     yield from _chunks("m", [], _balance_rows(traders), _SHORT_ROWS_PER_CHUNK)
-    yield from _chunks("w", [], book.ledger.requests.values(), _REQUESTS_PER_CHUNK)
+    yield from _chunks("w", [], book.ledger.withdrawals.values(), _WITHDRAWALS_PER_CHUNK)
     yield from _chunks("d", [], book.ledger.references.runs(_RECORDS_PER_RUN), _RUNS_PER_CHUNK)
-    yield from _chunks("o", [], _order_rows(book.orders.by_arrival(), places), _ORDERS_PER_CHUNK)
-    kept = [order for trader in book.keepers for order in kept_orders(book, trader)]
-    yield from _chunks("k", [], _order_rows(kept, places), _ORDERS_PER_CHUNK)
-    yield from _chunks("r", [], book.reserved.rows(places), _SHORT_ROWS_PER_CHUNK)
+    yield from _chunks("o", [], _order_rows(book.orders.by_arrival(), trader_indexes), _ORDERS_PER_CHUNK)
+    kept = [order for trader in book.kept.traders for order in kept_orders(book, trader)]
+    yield from _chunks("k", [], _order_rows(kept, trader_indexes), _ORDERS_PER_CHUNK)
+    yield from _chunks("r", [], book.reserved.rows(trader_indexes), _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("c", [], _cancel_rows(book), _CANCELS_PER_CHUNK)
     for rows in book.mailboxes.chunks():
         yield _packed("x", rows)
@@ -127,7 +128,7 @@ class _Loader:
     def __init__(self, book: Book) -> None:
         self.book = book
         self.pairs: list[Pair] = []
-        self.traders: list[Trader] = []
+        self.traders: list[TraderState] = []
         self.unfinished: set[int | None] = set()  # order ids
         self.arrival: i64 = 0  # of the last open order
 
@@ -135,11 +136,11 @@ class _Loader:
         if letter == "b":
             _load_settings(self.book, *rows)
         elif letter == "f":
-            place, *fills = rows
-            self.pairs[place].fills.restore(fills)
+            index, *fills = rows
+            self.pairs[index].fills.restore(fills)
         elif letter == "q":
-            place, *fills = rows
-            self.pairs[place].stops.fills.extend(fills)
+            index, *fills = rows
+            self.pairs[index].stops.fills.extend(fills)
         elif letter == "c":
             _load_cancels(self.book, rows)
         elif letter == "x":
@@ -176,12 +177,12 @@ class _Loader:
         elif letter == "d":
             book.ledger.references.restore(row)
         elif letter == "w":
-            book.ledger.open(Request(*row))
+            book.ledger.open(Withdrawal(*row))
         elif letter == "p":
             self.pairs.append(_load_pair(book, row))
         elif letter == "u":
-            place, unfinished, lowest, highest = row
-            pair = self.pairs[place]
+            index, unfinished, lowest, highest = row
+            pair = self.pairs[index]
             book.busy[pair.name] = pair
             self.unfinished.add(unfinished)
             pair.stops.lowest, pair.stops.highest = lowest, highest
@@ -227,27 +228,28 @@ def _link_to_stop(book: Book, limit: LiveOrder) -> None:
         stop.held = need(stop)
 
 
-def _order_rows(orders: list[LiveOrder], places: dict[str, int]) -> Iterator[tuple[Any, ...]]:
+def _order_rows(orders: list[LiveOrder], trader_indexes: dict[str, int]) -> Iterator[tuple[Any, ...]]:
     for order in orders:
-        yield to_row(order, places)
+        yield to_row(order, trader_indexes)
 
 
-def _balance_rows(traders: list[Trader]) -> Iterator[tuple[Any, ...]]:
-    for place, trader in enumerate(traders):
+def _balance_rows(traders: list[TraderState]) -> Iterator[tuple[Any, ...]]:
+    for index, trader in enumerate(traders):
         for asset in range(trader.count_assets()):
-            yield (place, asset, *trader.balance(asset), trader.carry(asset))
+            yield (index, asset, *trader.balance(asset), trader.carry(asset))
 
 
 def _busy_row(book: Book, pair: Pair) -> tuple[Any, ...]:
     order = book.unfinished.get(pair.name)
-    return (pair.place, None if order is None else order.number, pair.stops.lowest, pair.stops.highest)
+    return (pair.index, None if order is None else order.number, pair.stops.lowest, pair.stops.highest)
 
 
 def _load_settings(book: Book, format: Any, *settings: Any) -> None:
     if format != FORMAT:
         raise ValueError(f"the snapshot of the book has format {format!r}; this version supports {FORMAT}")
-    book.arrivals, book.next_id, book.is_halted, book.max_open_orders, book.rate_commands, *rest = settings
-    book.rate_window_ms, book.max_stops, book.finished_kept, book.finished_hash, book.has_accounts, *rest = rest
+    defaults, kept = book.defaults, book.kept
+    book.arrivals, book.next_id, book.is_halted, defaults.max_open_orders, defaults.rate_commands, *rest = settings
+    defaults.rate_window_ms, defaults.max_stops, kept.most_of_one, kept.checksum, book.has_accounts, *rest = rest
     book.trade_floor, book.awaits_resume, book.ledger.reference_days, book.ledger.references.horizon, *rest = rest
     [book.revocations.horizon] = rest
 
@@ -271,7 +273,7 @@ def _load_pair(book: Book, row: Any) -> Pair:
     name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, centre, exhausted, *trading = row
     if name in book.pairs and not book.pairs[name].is_freed():
         raise _contradiction(f"it contains pair {name} twice")
-    pair = Pair(name, len(book.places), tick, lot, capacity)
+    pair = Pair(name, len(book.pairs_by_index), tick, lot, capacity)
     pair.max_quantity = max_quantity
     pair.min_price = min_price
     pair.max_price = max_price
@@ -335,18 +337,18 @@ def _check_pair(pair: Pair) -> None:
         raise _contradiction(f"{pair.name} keeps {fills.capacity} of {fills.count} fills, but has {len(fills.items)}")
 
 
-def _trader_rows(traders: list[Trader]) -> Iterator[tuple[Any, ...]]:
+def _trader_rows(traders: list[TraderState]) -> Iterator[tuple[Any, ...]]:
     for trader in traders:
         limits = [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms]
         controls = (trader.max_stops, trader.is_suspended, trader.deadline)
         yield (trader.name, trader.has_account, *limits, trader.window_end, trader.window_count, *controls)
 
 
-def _load_trader(book: Book, row: Any) -> Trader:
+def _load_trader(book: Book, row: Any) -> TraderState:
     name, has_account, max_open_orders, rate_commands, rate_window_ms, window_end, window_count, *controls = row
     if name in book.traders:
         raise _contradiction(f"it contains trader {name} twice")
-    trader = Trader(name)
+    trader = TraderState(name)
     trader.has_account = has_account
     trader.max_open_orders = max_open_orders
     trader.rate_commands = rate_commands
@@ -360,7 +362,7 @@ def _load_trader(book: Book, row: Any) -> Trader:
     if trader.is_suspended:
         book.directory.note_suspension(trader)
     if trader.window_end:
-        heappush(book.windows, (window_end, name))
+        heappush(book.rate_windows, (window_end, name))
     return trader
 
 
