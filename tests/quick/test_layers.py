@@ -27,12 +27,24 @@ LAYERS = (  # a package may import only those before it
     *(f"orderbook.{name}" for name in ("book", "installation", "protocol", "client", "server", "addons", "exchange")),
     *("orderbook.bench", "orderbook.cli", "orderbook.__main__", "orderbook_operator"),
 )
+FOLDERS = {  # inside of a package, too, a part may import only those before it; all of its folders must be listed
+    "raftgroup.groups": ("state", "leader", "admission", "replica", "lifecycle", "member", "administration"),
+    "orderbook.book": ("messages", "state", "rules", "reads", "snapshots", "machine"),
+    "orderbook.client": ("pairs", "records", "backend", "transport", "trading", "async_client", "blocking"),
+    "orderbook.server": ("feeds", "orders", "api", "metrics", "node"),
+    "orderbook.server.api": ("http", "routes", "streams", "openapi", "application"),
+    "orderbook.cli": ("framework", "trade", "venue", "group", "match", "replay", "watch", "archive", "measure", "run"),
+}
 WITHOUT_IO = {  # and all that they may import
     "orderbook.book": {"packing", "roles", "state_machine"},
     "raftgroup.raft": {"packing"},
     "raftgroup.sessions": {"backoff", "packing", "runtime", "state_machine", "tracing"},
 }
-NOT_IN_A_CLIENT = r"orderbook\.(server|addons|cli|bench)\b|raftgroup\.(groups|raft|storage|archive|api)|pydantic|uvloop"
+ENGINE = r"orderbook\.book\.(?!messages\b)"  # includes the compiled library
+NOT_IN_A_CLIENT = (
+    rf"{ENGINE}|orderbook\.(server|addons|cli|bench)\b|raftgroup\.(groups|raft|storage|archive|api)"
+    r"|pydantic|uvloop|librt"
+)
 
 
 @cache
@@ -64,6 +76,43 @@ def test_no_package_imports_a_later_one() -> None:
     assert upwards == []
 
 
+def imports_between_parts(package: str) -> dict[tuple[str, str], str]:
+    """Return an example for each pair of the package's files and folders of which the first imports the second."""
+    inside = [module for module in MODULES if module.startswith(f"{package}.")]
+    part = {module: module.removeprefix(f"{package}.").partition(".")[0] for module in inside}
+    return {
+        (part[module], part[other]): f"{module} imports {other}"
+        for module in inside
+        for other in imported(module)
+        if other in part and part[other] != part[module]
+    }
+
+
+@pytest.mark.parametrize("package", FOLDERS)
+def test_no_folder_imports_a_later_one(package: str) -> None:
+    order = FOLDERS[package]
+    assert {file.parent.name for file in MODULES[package].parent.glob("*/__init__.py")} <= set(order)
+    assert {f"{package}.{part}" for part in order} <= MODULES.keys()
+    listed = {parts: example for parts, example in imports_between_parts(package).items() if set(parts) <= set(order)}
+    assert [example for (part, other), example in listed.items() if order.index(other) > order.index(part)] == []
+
+
+@pytest.mark.parametrize("package", FOLDERS)
+def test_folders_have_no_import_cycles(package: str) -> None:
+    """This also covers the files beside the folders: a folder must not import a file that imports the folder."""
+    sorter: TopologicalSorter[str] = TopologicalSorter()
+    for part, other in imports_between_parts(package):
+        sorter.add(part, other)
+    sorter.prepare()  # CycleError names the cycle
+
+
+@pytest.mark.parametrize("package", ["orderbook.protocol", "orderbook.client", "orderbook_operator"])
+def test_no_module_of_a_client_imports_the_engine(package: str) -> None:
+    """This includes modules that are imported on first use, and that the import of the README does not load."""
+    modules = [module for module in MODULES if layer_of(module) == package]
+    assert [(module, other) for module in modules for other in imported(module) if re.match(ENGINE, other)] == []
+
+
 @pytest.mark.parametrize("package", WITHOUT_IO)
 def test_pure_packages_import_no_io(package: str) -> None:
     used = {layer_of(other) for module in MODULES if layer_of(module) == package for other in imported(module)}
@@ -77,9 +126,8 @@ def test_the_session_layer_of_fix_imports_only_the_book() -> None:
 
 def test_modules_have_no_import_cycles() -> None:
     graph = {module: imported(module) for module in MODULES}
-    graph["orderbook.book.state.orders"] -= {
-        "orderbook.book.state.pairs"
-    }  # only for types: an order and its side name each other
+    # An order and its side name each other, but only for types.
+    graph["orderbook.book.state.orders"] -= {"orderbook.book.state.pairs"}
     TopologicalSorter(graph).prepare()  # CycleError names the cycle
 
 

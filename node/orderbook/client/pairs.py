@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, fields
 from decimal import MIN_EMIN, Context, Decimal
@@ -10,7 +9,7 @@ from functools import cache
 from numbers import Integral
 from typing import Any
 
-from orderbook.book import PairDefined, Rejected, RejectReason, Side
+from orderbook.book import PairDefined, Side
 from orderbook.book.messages.constants import MAX_AMOUNT, MAX_INTEGER
 from orderbook.book.messages.queries import PairView
 from orderbook.protocol import strict
@@ -202,13 +201,6 @@ _UNITS = {
     **dict.fromkeys(("amount", "free", "held"), "asset"),
     "average_price": "average",
 }
-_UNITS_OF_MESSAGES = {
-    RejectReason.PRICE_OUTSIDE_COLLAR: "tick",
-    RejectReason.QUANTITY_BELOW_LIMIT: "lot",
-    RejectReason.VALUE_ABOVE_LIMIT: "quote_unit",
-    RejectReason.VALUE_BELOW_LIMIT: "quote_unit",
-}
-_NUMBER_OR_UNIT = re.compile(r"\d+| ticks| lots| units")
 
 
 class Listing:
@@ -235,8 +227,6 @@ class Listing:
         Return False, and change nothing, if its pair or its asset is not listed.
         """
         units = _units_of(record.__class__)
-        if type(record) is Rejected:
-            return self._convert_message(record)
         if not units:
             return True
         if hasattr(record, "asset"):
@@ -259,20 +249,6 @@ class Listing:
             elif unit == "highest":
                 unit, number = "tick" if name == "max_price" else "lot", _highest(number)
             setattr(record, name, getattr(pair, unit).times(number))
-        return True
-
-    def _convert_message(self, rejected: Rejected) -> bool:
-        """Some messages of the book name a limit of the pair."""
-        if rejected.reason not in _UNITS_OF_MESSAGES:
-            return True
-        pair = self.pairs.get(rejected.pair)
-        if pair is None:
-            return False
-        unit = _UNITS_OF_MESSAGES[rejected.reason]
-        step, asset = getattr(pair, unit), pair.base if unit == "lot" else pair.quote
-        rejected.message = _NUMBER_OR_UNIT.sub(
-            lambda found: plain(step.times(int(found[0]))) if found[0].isdigit() else f" {asset}", rejected.message
-        )
         return True
 
 

@@ -6,12 +6,11 @@ Programs that only replicate a state machine use ``api.group.Group``, which wrap
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from enum import Enum
 from typing import Any, NamedTuple, Protocol
 
-from raftgroup.groups.batches import Sequenced, by_command, in_batches, results_of
 from raftgroup.groups.frames import FrameKind
 from raftgroup.groups.identity import MAX_MEMBER_ID
 from raftgroup.groups.lifecycle.lifecycle import GroupSetup, Membership
@@ -31,7 +30,9 @@ from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.raft import Configuration, Entry, HardState, Member, encode_configuration
 from raftgroup.runtime import Conditions, run_on
 from raftgroup.sessions.client import SessionClient
+from raftgroup.sessions.envelope import MAX_BODY_BYTES
 from raftgroup.sessions.errors import (
+    CommandFailed,
     GroupError,
     MemberStopped,
     NotBootstrapped,
@@ -39,11 +40,12 @@ from raftgroup.sessions.errors import (
     Unavailable,
 )
 from raftgroup.sessions.state import Result
-from raftgroup.state_machine import ByteStateMachine
+from raftgroup.state_machine import ByteStateMachine, RawEvent
 from raftgroup.storage import Health, Identity, StorageStatistics, Store, add_ancestor, ancestors, set_aside
 from raftgroup.tracing import Tracer
 
 BATCH_COMMANDS = 1000
+Sequenced = list[tuple[tuple[int, int], RawEvent]]  # the events of one command, each with its sequence
 
 
 class Consistency(Enum):
@@ -405,7 +407,7 @@ class GroupMember:
         machine = self._member().state.machine
         if self._session is None:
             self._session = SessionClient(self._runtime, LocalTransport(self._member()))
-        batches = list(in_batches(machine, commands, BATCH_COMMANDS))
+        batches = list(_in_batches(machine, commands, BATCH_COMMANDS))
         futures = [self._submit(self._session, count, body) for count, body in batches]
         try:
             async with asyncio.timeout(timeout):
@@ -417,7 +419,7 @@ class GroupMember:
             if isinstance(answer, BaseException):
                 raise self._with_cause(answer)
             events += answer
-        return results_of(machine, events)
+        return _results_of(machine, events)
 
     def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[Sequenced]]:
         future: asyncio.Future[list[Sequenced]] = asyncio.get_running_loop().create_future()
@@ -586,3 +588,43 @@ class Committed:
         """Wait until this member has applied the entry at ``index``."""
         member = self._member
         await member.until(lambda: member.applied_index >= index, self._timeout, f"index {index} to be applied")
+
+
+def _in_batches(machine: ByteStateMachine, commands: Sequence[Any], most: int) -> Iterator[tuple[int, bytes]]:
+    """Yield the count and the body of batches that have up to ``most`` commands and fit into a log entry."""
+    for start in range(0, len(commands), most):
+        batch = commands[start : start + most]
+        body = machine.encode(batch)
+        if len(body) <= MAX_BODY_BYTES:
+            yield len(batch), body
+        elif len(batch) > 1:
+            yield from _in_batches(machine, batch, len(batch) // 2)
+        else:
+            raise ValueError(f"a command can have at most {MAX_BODY_BYTES} bytes, not {len(body)}")
+
+
+def _results_of(machine: ByteStateMachine, commands: list[Sequenced]) -> list[Any]:
+    """Return the result of each command. If some have failed, raise the first failure with all results."""
+    results: list[Any] = []
+    first: CommandFailed | None = None
+    for position, events in enumerate(commands):
+        try:
+            results.append(machine.result(events))
+        except CommandFailed as error:
+            error.position, error.results = position, results
+            results.append(error)
+            first = first or error
+    if first is not None:
+        if len(results) > 1:
+            first.add_note(f"The command is at position {first.position}; see `results` for the others.")
+        raise first
+    return results
+
+
+def by_command(result: Result, count: int) -> list[Sequenced]:
+    """Return the events of each command of a batch."""
+    results: list[Sequenced] = [[] for _ in range(count)]
+    for ordinal, event in enumerate(result.events[result.start :], result.ordinal + result.start):
+        if event[1] >= 0:
+            results[event[1]].append(((result.log_index, ordinal), event))
+    return results

@@ -11,7 +11,7 @@ import pytest
 from orderbook.book import _compiled
 
 BOOK = Path(_compiled.__file__).parent
-ASK = "import orderbook.book as book, orderbook.book.rules.trading as e; print(book.FORM, e.__file__.endswith('.py'))"
+ASK = "import orderbook.book.rules.trading as e, orderbook.book as book; print(book.FORM, e.__file__.endswith('.py'))"
 # The first function in the table of a librt module returns its ABI version.
 WITH_ANOTHER_ABI = """
 import ctypes as c, librt.{module}
@@ -44,6 +44,27 @@ def ask(directory: Path, *options: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, check=False, capture_output=True, text=True, env={"PYTHONPATH": path})
 
 
+@pytest.mark.skipif(not (BOOK / _compiled.library_name(BOOK)).exists(), reason="no library was built")
+@pytest.mark.parametrize("first", ["machine", "state.book", "rules.matching", "reads.event_json", "snapshots.chunks"])
+def test_a_library_that_was_built_is_used_whichever_module_is_imported_first(first: str) -> None:
+    sources = "(name for name in c.COMPILED if sys.modules[f'orderbook.book.{name}'].__file__.endswith('.py'))"
+    program = f"import sys, orderbook.book.{first}, orderbook.book._compiled as c; print(c.FORM, *{sources})"
+    done = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True)
+    assert (done.stdout.split(), done.stderr) == (["compiled"], "")
+
+
+def test_the_state_and_the_rules_are_compiled() -> None:
+    files = [file for folder in ("state", "rules", "snapshots") for file in (BOOK / folder).glob("[a-z]*.py")]
+    interpreted = {f"{file.parent.name}.{file.stem}" for file in files} - set(_compiled.COMPILED)
+    assert interpreted == {"state.mailboxes"}, "add the module to COMPILED"
+
+
+def test_each_folder_with_compiled_modules_selects_the_form() -> None:
+    """Otherwise Python would load an outdated module from it."""
+    for folder in {name.rpartition(".")[0] for name in _compiled.COMPILED}:
+        assert "from orderbook.book import _compiled" in (BOOK / folder / "__init__.py").read_text(), folder
+
+
 def test_without_compiled_modules_the_sources_run(copy: Path) -> None:
     assert ask(copy).stdout.split() == ["interpreted", "True"]
 
@@ -59,6 +80,15 @@ def test_modules_compiled_from_other_sources_are_ignored_with_a_warning(copy: Pa
 def test_modules_compiled_from_these_sources_are_used(copy: Path) -> None:
     build(copy, _compiled.library_name(copy))
     assert "file too short" in ask(copy).stderr, "Python tries to load the empty library"
+
+
+def test_a_build_that_lacks_a_module_is_ignored_with_a_warning(copy: Path) -> None:
+    """A wheel without the files of a folder would otherwise mix both forms, and call itself compiled."""
+    build(copy, _compiled.library_name(copy))
+    (copy / _compiled.file_of("state.stops", EXTENSION_SUFFIXES[0])).unlink()
+    done = ask(copy)
+    assert done.stdout.split() == ["interpreted", "True"]
+    assert "the compiled engine lacks state/stops" in done.stderr
 
 
 def test_a_library_that_cannot_be_loaded_is_ignored_with_a_warning(copy: Path) -> None:
@@ -83,8 +113,8 @@ def test_an_option_selects_the_interpreted_form(copy: Path) -> None:
     assert (done.stdout.split(), done.stderr) == (["interpreted", "True"], "")
 
 
-def test_every_module_that_is_compiled_is_in_the_digest(copy: Path) -> None:
-    for name in _compiled.COMPILED:
+def test_every_module_that_is_compiled_or_inlined_is_in_the_digest(copy: Path) -> None:
+    for name in _compiled.COMPILED + _compiled.INLINED:
         before = _compiled.digest(copy)
         (copy / _compiled.file_of(name)).write_text((copy / _compiled.file_of(name)).read_text() + "# changed\n")
         assert _compiled.digest(copy) != before

@@ -95,7 +95,7 @@ def test_no_command_makes_an_order_smaller_than_the_pair_allows():
 def test_the_least_size_applies_to_the_displayed_part():
     market = Market(PairSpec(PAIR, min_quantity=5, min_value=600))
     assert market.buy(1, 50, at=200, display=4) == ["rejected 1 quantity_below_limit"]
-    assert market.events[0].message.endswith("5 lots, also in the displayed part")
+    assert market.events[0].message.endswith("5 ETH, also in the displayed part")
     assert market.buy(1, 50, at=100, display=6) == ["accepted 1 rests 6"]
     assert market.amend(1, price=99) == ["rejected 1 value_below_limit"]
 

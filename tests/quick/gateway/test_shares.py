@@ -15,7 +15,7 @@ from aiohttp.test_utils import RawTestServer, TestClient, TestServer, make_mocke
 from prometheus_client import CollectorRegistry
 
 from orderbook.addons.binance import endpoints, rest
-from orderbook.addons.binance.endpoints import Dispatcher, Endpoint, Request
+from orderbook.addons.binance.endpoints import Dispatcher, Endpoint, SpotRequest
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import client_address
@@ -53,7 +53,7 @@ class Api:
         found = []
         for _ in range(times):
             signed = {"timestamp": "0", "signature": signature(payload)} if endpoint.access in ("read", "trade") else {}
-            request = Request(Mock(remote="10.0.0.1"), Parameters(signed), key and key_of(key), [b""])
+            request = SpotRequest(Mock(remote="10.0.0.1"), Parameters(signed), key and key_of(key), [b""])
             result = (await self.dispatcher.answer(endpoint, request)).result
             found.append(result.status if isinstance(result, SpotError) else 200)
         return found

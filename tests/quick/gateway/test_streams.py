@@ -14,7 +14,7 @@ from msgspec.json import decode
 from prometheus_client import CollectorRegistry
 
 from orderbook.addons.binance import sockets
-from orderbook.addons.binance.endpoints import ENDPOINTS, Dispatcher, Request
+from orderbook.addons.binance.endpoints import ENDPOINTS, Dispatcher, SpotRequest
 from orderbook.addons.binance.errors import SpotError
 from orderbook.addons.binance.market import Books, Market
 from orderbook.addons.binance.parameters import Parameters
@@ -163,7 +163,7 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
     market = Market(venue)
     dispatcher = Dispatcher(venue, market, 100, 1, CollectorRegistry())
     (ticker,) = (endpoint for endpoint in ENDPOINTS if endpoint.route.endswith("bookTicker"))
-    request = Request(Mock(remote="127.0.0.1"), Parameters({}), None, [], None)
+    request = SpotRequest(Mock(remote="127.0.0.1"), Parameters({}), None, [], None)
     async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
         jobs = [tasks.create_task(market.run()), tasks.create_task(market.close_stale_streams())]
         await market.is_loaded.wait()

@@ -15,8 +15,8 @@ Work = tuple[str, float]  # principal, and seconds that the work takes
 def served(queue: FairQueue[Work], times: int) -> list[str]:
     principals = []
     for _ in range(times):
-        account, (principal, seconds) = queue.take()
-        queue.charge(account, seconds)
+        flow, (principal, seconds) = queue.take()
+        queue.charge(flow, seconds)
         principals.append(principal)
     return principals
 
@@ -36,8 +36,8 @@ def test_the_work_of_one_principal_keeps_its_order() -> None:
         queue.put("alice", number)
     taken = []
     while queue:
-        account, number = queue.take()
-        queue.charge(account, 1.0)
+        flow, number = queue.take()
+        queue.charge(flow, 1.0)
         taken.append(number)
     assert taken == [0, 1, 2, 3, 4]
 
@@ -80,23 +80,23 @@ def test_dropping_keeps_the_order() -> None:
     assert sorted(queue.drop(lambda number: number < 3)) == [0, 1, 2]
     left = []
     while queue:
-        account, number = queue.take()
-        queue.charge(account, 1.0)
+        flow, number = queue.take()
+        queue.charge(flow, 1.0)
         left.append(number)
     assert left == [4, 3, 5], "principals take turns, oldest item first"
 
 
-def test_accounts_without_waiting_work_are_removed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flows_without_waiting_work_are_removed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fair_queue, "MOST_REMEMBERED", 10)
     queue: FairQueue[Work] = FairQueue()
     for number in range(100):
         queue.put(str(number), (str(number), 1.0))
         served(queue, 1)
-        assert len(queue._accounts) <= 11
+        assert len(queue._flows) <= 11
 
 
 @pytest.mark.parametrize(("idle", "remembered"), [(1023, True), (1024, False)])
-def test_1024_idle_accounts_are_forgotten_and_those_with_work_remain(idle: int, remembered: bool) -> None:
+def test_1024_idle_flows_are_forgotten_and_those_with_work_remain(idle: int, remembered: bool) -> None:
     queue = filled(busy=9.0)
     busy = queue.next()
     served(queue, 1)
@@ -111,9 +111,9 @@ def test_1024_idle_accounts_are_forgotten_and_those_with_work_remain(idle: int, 
     assert busy.items[-1] == ("last", 1.0)
 
 
-def test_an_account_at_the_limit_of_work_in_progress_is_skipped_and_keeps_its_place() -> None:
+def test_a_flow_at_the_limit_of_work_in_progress_is_skipped_and_keeps_its_position() -> None:
     queue = filled(alice=1.0)
     queue.next().ahead = 2.0
-    assert [queue.has_account_below(ahead) for ahead in (2.0, 2.1)] == [False, True]
+    assert [queue.has_flow_below(ahead) for ahead in (2.0, 2.1)] == [False, True]
     queue.put("bob", ("bob", 1.0))
     assert [queue.take(ahead)[1][0] for ahead in (2.0, 2.1)] == ["bob", "alice"]

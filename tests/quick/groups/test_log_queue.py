@@ -9,13 +9,13 @@ from unittest.mock import Mock
 import pytest
 
 from raftgroup.groups.admission.group_commit import ENOUGH, MANY, MAX_SECONDS, GroupCommit
-from raftgroup.groups.admission.log_queue import FIRST_PACE, REQUEST_BYTES, LogQueue, Pending
+from raftgroup.groups.admission.log_queue import FIRST_COST_ESTIMATE, REQUEST_BYTES, LogQueue, Pending
 from raftgroup.groups.options import ReplicaOptions
 from support.groups.virtual_runtime import VirtualRuntime
 
 ME, OTHER = 1, 2
 BYTES = 19_000
-SECONDS = (REQUEST_BYTES + BYTES) * FIRST_PACE  # expected duration of such a request
+SECONDS = (REQUEST_BYTES + BYTES) * FIRST_COST_ESTIMATE  # expected duration of such a request
 
 
 class Scene(VirtualRuntime):
@@ -56,9 +56,9 @@ def scene() -> Scene:
 def test_only_some_requests_are_in_progress(scene: Scene) -> None:
     first = scene.add("mallory", 10)[0]
     assert scene.taken() == ["mallory"] * 3
-    assert not scene.queue.has_turn()
+    assert not scene.queue.can_take()
     scene.apply(first)
-    assert scene.queue.has_turn()
+    assert scene.queue.can_take()
     assert scene.taken() == ["mallory"]
 
 
@@ -75,7 +75,7 @@ def test_a_principal_gets_only_a_share_while_others_send_requests(scene: Scene) 
     large = scene.add("mallory", 10)[0]
     assert scene.taken() == ["alice", "mallory"]
     scene.apply(small)
-    assert not scene.queue.has_turn()
+    assert not scene.queue.can_take()
     scene.apply(large)
     scene.add("mallory", began=2.0)
     assert scene.taken() == ["mallory"] * 3
@@ -159,7 +159,7 @@ def test_a_leader_admits_nothing_while_a_commit_takes_half_of_the_timeout(scene:
     scene.taken()
     scene.add("bob", began=4.0)
     scene.queue.tick(4.9)
-    assert scene.queue.has_turn()
+    assert scene.queue.can_take()
     scene.queue.tick(5.1)
     assert scene.taken() == []
     scene.apply(slow)
@@ -194,7 +194,7 @@ def test_only_a_busy_member_gathers(scene: Scene, leads: bool, applied: int, at_
     add_small(scene, at_once)
     assert len(scene.taken()) == at_once
     add_small(scene, 1)
-    assert scene.queue.has_turn() is not waits
+    assert scene.queue.can_take() is not waits
 
 
 @pytest.mark.parametrize(
@@ -204,7 +204,7 @@ def test_gathering_ends_with(scene: Scene, event: str) -> None:
     add_small(scene, 4)
     scene.taken()
     add_small(scene, ENOUGH - 1)
-    assert not scene.queue.has_turn()
+    assert not scene.queue.can_take()
     {
         "an applied entry": lambda: scene.group_commit.applied(MANY - 1, leads=True),
         "a rejected append": lambda: scene.queue.failed(ME, scene.last[0].number),
@@ -213,7 +213,7 @@ def test_gathering_ends_with(scene: Scene, event: str) -> None:
         "a large request": lambda: scene.add("alice"),
         "a new leader": lambda: scene.queue.follow(leads=False),
     }[event]()
-    assert scene.queue.has_turn()
+    assert scene.queue.can_take()
 
 
 def test_a_leader_with_slow_commits_gathers_only_for_a_moment(scene: Scene) -> None:
@@ -224,9 +224,9 @@ def test_a_leader_with_slow_commits_gathers_only_for_a_moment(scene: Scene) -> N
     add_small(scene, 4)
     scene.taken()
     add_small(scene, 1)
-    assert not scene.queue.has_turn()
+    assert not scene.queue.can_take()
     scene.advance(1.01 * MAX_SECONDS)
-    assert scene.queue.has_turn()
+    assert scene.queue.can_take()
 
 
 def test_a_leader_does_not_gather_while_requests_are_left_in_the_queue(scene: Scene) -> None:
@@ -234,7 +234,7 @@ def test_a_leader_does_not_gather_while_requests_are_left_in_the_queue(scene: Sc
     assert len(scene.taken()) < 100
     for pending in scene.last:
         scene.apply(pending, 0.0)
-    assert scene.queue.has_turn()
+    assert scene.queue.can_take()
 
 
 def after_an_entry(scene: Scene, requests: int, waiting: int = 6, leads: bool = True) -> None:
@@ -248,13 +248,13 @@ def after_an_entry(scene: Scene, requests: int, waiting: int = 6, leads: bool = 
 @pytest.mark.parametrize("requests", [MANY, MANY + 1])
 def test_requests_at_a_steady_rate_wait_only_for_the_entry_before(scene: Scene, requests: int) -> None:
     after_an_entry(scene, requests, waiting=MANY)
-    assert scene.queue.has_turn()
+    assert scene.queue.can_take()
 
 
 def test_a_leader_that_has_answered_most_clients_waits_for_half_of_all(scene: Scene) -> None:
     after_an_entry(scene, 58)
     add_small(scene, 25)
-    assert not scene.queue.has_turn()
+    assert not scene.queue.can_take()
     add_small(scene, 1)
     assert len(scene.taken()) == 32
     scene.advance(MAX_SECONDS)
@@ -265,13 +265,13 @@ def test_the_wait_for_new_requests_is_bounded(scene: Scene) -> None:
     after_an_entry(scene, MANY)
     scene.advance(0.99 * MAX_SECONDS)
     scene.group_commit.applied(MANY, leads=True)  # does not extend it
-    assert not scene.queue.has_turn()
+    assert not scene.queue.can_take()
     scene.advance(0.02 * MAX_SECONDS)
-    assert scene.queue.has_turn()
+    assert scene.queue.can_take()
     scene.wake.assert_called_once()
 
 
 def test_a_follower_does_not_wait_after_a_large_entry(scene: Scene) -> None:
     scene.queue.follow(leads=False)
     after_an_entry(scene, MANY, leads=False)
-    assert scene.queue.has_turn()
+    assert scene.queue.can_take()

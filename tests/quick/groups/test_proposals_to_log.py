@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from raftgroup.groups.admission.log_queue import FIRST_PACE, JOINED_BYTES, JOINED_SECONDS, REQUEST_BYTES
+from raftgroup.groups.admission.log_queue import FIRST_COST_ESTIMATE, JOINED_BYTES, JOINED_SECONDS, REQUEST_BYTES
 from raftgroup.groups.frames import FrameKind
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
@@ -88,7 +88,7 @@ def test_a_principal_has_a_budget_at_the_leader_too(scene: ProposingMember) -> N
 def test_nothing_of_a_frame_with_a_malformed_proposal_is_queued(scene: ProposingMember) -> None:
     with pytest.raises(MalformedEnvelope):
         scene.proposals.forwarded(OTHER, [encoded("bob", OTHER, 5), b""])
-    assert not scene.proposals.has_turn()
+    assert not scene.proposals.has_work()
 
 
 def test_a_request_is_rejected_after_half_of_its_time(scene: ProposingMember) -> None:
@@ -164,11 +164,14 @@ def test_forwarded_requests_for_sessions_do_not_share_an_entry(unlimited: Propos
 
 
 @pytest.mark.parametrize(
-    ("pace", "most"), [(FIRST_PACE, JOINED_SECONDS / FIRST_PACE), (0.0, JOINED_BYTES), (1e-5, REQUEST_BYTES)]
+    ("cost_estimate", "most"),
+    [(FIRST_COST_ESTIMATE, JOINED_SECONDS / FIRST_COST_ESTIMATE), (0.0, JOINED_BYTES), (1e-5, REQUEST_BYTES)],
 )
-def test_expected_time_and_size_limit_what_is_joined(unlimited: ProposingMember, pace: float, most: float) -> None:
+def test_expected_time_and_size_limit_what_is_joined(
+    unlimited: ProposingMember, cost_estimate: float, most: float
+) -> None:
     for _ in range(30):
-        unlimited.apply(unlimited.accept(leader=ME), pace * REQUEST_BYTES)
+        unlimited.apply(unlimited.accept(leader=ME), cost_estimate * REQUEST_BYTES)
     unlimited.log.clear()
     requests = [unlimited.accept() for _ in range(2 * JOINED_BYTES // REQUEST_BYTES)]
     unlimited.turn(ME)

@@ -11,7 +11,7 @@ from raftgroup.groups.options import ReplicaOptions
 
 SMALL = {
     "raftgroup.sessions.idempotency_keys.EXPIRED_PER_ENTRY": 1,
-    "raftgroup.groups.admission.log_queue.LEAST_PACE": 1e-6,  # a millisecond for a request
+    "raftgroup.groups.admission.log_queue.LEAST_COST_ESTIMATE": 1e-6,  # a millisecond for a request
     "raftgroup.groups.admission.log_queue.JOINED_SECONDS": 0.004,
     "raftgroup.groups.admission.overload.BACKLOG_SECONDS": 0.01,
     "raftgroup.groups.admission.overload.LATE_SECONDS": 0.005,

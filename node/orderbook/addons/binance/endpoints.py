@@ -98,7 +98,7 @@ ENDPOINTS = (
 )
 
 
-class Request(NamedTuple):
+class SpotRequest(NamedTuple):
     """A request of either API. The signature must match one of ``payloads``, unless ``session`` has logged on."""
 
     http: web.Request
@@ -140,7 +140,7 @@ class Dispatcher:
         )
         self._seconds = Histogram("orderbook_gateway_request_seconds", "Time to answer a request.", registry=registry)
 
-    async def answer(self, endpoint: Endpoint, request: Request) -> Answer:
+    async def answer(self, endpoint: Endpoint, request: SpotRequest) -> Answer:
         now, began = self._venue.runtime.wall_ms(), self._venue.runtime.monotonic()
         client, signer, trader = self.address(request.http), None, None
         lane = "cancels of " if endpoint.cancels else ""
@@ -229,7 +229,7 @@ class Dispatcher:
         parameters.reject_unread()  # for a query; ``Call.execute`` does it before a command
         return reports.in_form(result, parameters.text("newOrderRespType", "FULL")) if endpoint.orders else result
 
-    def _authenticate(self, endpoint: Endpoint, request: Request, now_ms: int) -> tuple[ApiKey | None, str]:
+    def _authenticate(self, endpoint: Endpoint, request: SpotRequest, now_ms: int) -> tuple[ApiKey | None, str]:
         """Return the caller and ``Call.default_id``. A signature and a timestamp are checked even if not required."""
         parameters, needs_signature = request.parameters, endpoint.access in ("read", "trade")
         session = request.session if request.key_name is None else None

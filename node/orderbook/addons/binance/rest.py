@@ -10,7 +10,7 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 from msgspec.json import encode
 
-from orderbook.addons.binance.endpoints import ENDPOINTS, Answer, Dispatcher, Endpoint, Request
+from orderbook.addons.binance.endpoints import ENDPOINTS, Answer, Dispatcher, Endpoint, SpotRequest
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.parameters import Parameters, unique
 from orderbook.addons.binance.time_units import in_microseconds, wants_microseconds
@@ -37,7 +37,7 @@ async def _serve(dispatcher: Dispatcher, endpoint: Endpoint, request: web.Reques
     key_name, headers = read_headers(request)
     is_micro = wants_microseconds(headers, UNIT_HEADER)
     headers.reject_unread()
-    answer = await dispatcher.answer(endpoint, Request(request, Parameters.parse(query, form), key_name, [payload]))
+    answer = await dispatcher.answer(endpoint, SpotRequest(request, Parameters.parse(query, form), key_name, [payload]))
     return _response(answer, is_micro=is_micro)
 
 

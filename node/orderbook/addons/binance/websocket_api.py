@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 import msgspec
 
 from orderbook.addons.binance.calls import Call
-from orderbook.addons.binance.endpoints import ENDPOINTS, Answer, Dispatcher, Endpoint, Request
+from orderbook.addons.binance.endpoints import ENDPOINTS, Answer, Dispatcher, Endpoint, SpotRequest
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.parameters import Parameters, decode_message, unique
 from orderbook.addons.binance.sockets import MAX_SUBSCRIPTIONS, ClientSocket
@@ -87,7 +87,7 @@ class ApiConnection:
             with_limits = parameters.flag("returnRateLimits", default=self._with_limits)
         except SpotError as error:
             return self._reject(message.id, error)
-        request = Request(self._socket.request, parameters, key_name, payloads, self._session)
+        request = SpotRequest(self._socket.request, parameters, key_name, payloads, self._session)
         answer = await self._dispatcher.answer(endpoint, request)
         if answer.is_signed:
             self._socket.mark_known()

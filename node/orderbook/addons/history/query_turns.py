@@ -13,7 +13,7 @@ from functools import partial
 from orderbook.addons.history import reader
 from orderbook.addons.history.database import READERS, Database
 from orderbook.protocol.history_queries import Request
-from raftgroup.groups.admission.fair_queue import Account, FairQueue
+from raftgroup.groups.admission.fair_queue import FairQueue, Flow
 from raftgroup.runtime import Runtime
 
 _Waiting = tuple[Request, asyncio.Future[reader.Document]]
@@ -34,18 +34,18 @@ class QueryTurns:
         return future
 
     def _start_next(self) -> None:
-        while len(self._running) < READERS and self._queue.has_account_below(1):
-            account, (request, future) = self._queue.take(ahead=1)
-            self._queue.charge(account, 0.0 if future.done() else account.pace)
+        while len(self._running) < READERS and self._queue.has_flow_below(1):
+            flow, (request, future) = self._queue.take(ahead=1)
+            self._queue.charge(flow, 0.0 if future.done() else flow.cost_estimate)
             if not future.done():
-                account.ahead = 1
+                flow.ahead = 1
                 task = asyncio.create_task(self._database.read(reader.answer, request))
                 self._running.add(task)
-                task.add_done_callback(partial(self._finish, account, future, self._runtime.monotonic()))
+                task.add_done_callback(partial(self._finish, flow, future, self._runtime.monotonic()))
 
     def _finish(
         self,
-        account: Account[_Waiting],
+        flow: Flow[_Waiting],
         future: asyncio.Future[reader.Document],
         began: float,
         task: asyncio.Task[reader.Document],
@@ -60,11 +60,11 @@ class QueryTurns:
             else:
                 future.set_exception(error)
         seconds = self._runtime.monotonic() - began
-        account.used += seconds - account.pace
-        account.pace = seconds
-        self._runtime.call_later(seconds, partial(self._end_pause, account))
+        flow.used += seconds - flow.cost_estimate
+        flow.cost_estimate = seconds
+        self._runtime.call_later(seconds, partial(self._end_pause, flow))
         self._start_next()
 
-    def _end_pause(self, account: Account[_Waiting]) -> None:
-        account.ahead = 0
+    def _end_pause(self, flow: Flow[_Waiting]) -> None:
+        flow.ahead = 0
         self._start_next()

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 import msgpack
 
-from orderbook.book.messages.enums import OrderStatus
+from orderbook.book.messages.enums import OrderStatus, by_code
 from orderbook.book.messages.events import Event
 from orderbook.book.messages.raw_events import KIND, LAYOUTS, typed
 from raftgroup.state_machine import RawEvent
@@ -103,7 +103,7 @@ def unpack_item(number: int, data: bytes) -> tuple[MailboxItem, RawEvent | None,
     """Return an item without its event, the raw event, and the sequence of that."""
     time_ms, is_admin, recovery, index, ordinal, order_id, status, filled, length = ITEM_HEAD.unpack_from(data)
     end = ITEM_HEAD.size + length
-    text, order_status = data[ITEM_HEAD.size : end].decode(), OrderStatus.of(status) if status else None
+    text, order_status = data[ITEM_HEAD.size : end].decode(), by_code(OrderStatus)[status]
     item = MailboxItem(number, time_ms, text, is_admin, None, recovery, order_id, order_status, filled)
     return item, msgpack.unpackb(data[end:], use_list=False) if len(data) > end else None, (index, ordinal)
 

@@ -30,8 +30,8 @@ def asset_collision(book: Book, names: list[str]) -> str:
 
 def supply_limit(asset: str, decimals: int) -> str:
     """Describe the largest supply of an asset in its own unit."""
-    largest = _in_words(c.MAX_AMOUNT, asset, decimals)
-    return f"with {decimals} decimals, all accounts together can have at most {largest}"
+    largest = _in_decimals(c.MAX_AMOUNT, decimals)
+    return f"with {decimals} decimals, all accounts together can have at most {largest} {asset}"
 
 
 def lack_of_funds(book: Book, trader: str, asset: Asset, verb: str, needed: int, free: int) -> i64:
@@ -39,13 +39,27 @@ def lack_of_funds(book: Book, trader: str, asset: Asset, verb: str, needed: int,
 
     The message shows a balance. This is safe because a rejection belongs to this trader, or to an admin or a wallet.
     """
-    need, have = _in_words(needed, asset.name, asset.decimals), _in_words(free, asset.name, asset.decimals)
-    return book.explain(c.INSUFFICIENT_FUNDS, f"{trader} {verb} {need} and has {have} free")
+    need, have = _in_decimals(needed, asset.decimals), _in_decimals(free, asset.decimals)
+    return book.explain(c.INSUFFICIENT_FUNDS, f"{trader} {verb} {need} {asset.name} and has {have} {asset.name} free")
 
 
-def _in_words(units: int, asset: str, decimals: int) -> str:
+def value_in_words(book: Book, pair: Pair, units: int) -> str:
+    """Write a value in the quote units of a pair for a message, such as ``5000.5 USDC``."""
+    _, quote = pair.name.split("/")
+    if book.has_accounts:
+        return f"{_in_decimals(units, book.ledger.assets[quote].decimals)} {quote}"
+    return f"{times(units, [pair.tick, pair.lot])} {quote}"
+
+
+def times(count: int, factors: list[str]) -> str:
+    """Write the exact product of a count and of decimals, such as a number of ticks and the tick."""
+    digits, decimals = _multiply(factors)
+    return _in_decimals(count * digits, decimals)
+
+
+def _in_decimals(units: int, decimals: int) -> str:
     whole, fraction = divmod(units, 10**decimals)
-    return f"{whole}.{str(fraction).zfill(decimals).rstrip('0')} {asset}" if fraction else f"{whole} {asset}"
+    return f"{whole}.{str(fraction).zfill(decimals).rstrip('0')}" if fraction else str(whole)
 
 
 def enable_accounts(book: Book, command: CommandReader) -> i64:

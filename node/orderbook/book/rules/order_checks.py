@@ -2,6 +2,8 @@
 
 Each function returns OK or the reason for a rejection. The order of the checks is part of the rules, because the first
 one that fails gives the reason. docs/reference/matching.md lists it.
+
+Messages name amounts in decimals, as people write them, so every client and gateway can pass them on unchanged.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ from mypy_extensions import i64
 from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
 from orderbook.book.rules.accounts import cost, free_for
-from orderbook.book.rules.assets import lack_of_funds
+from orderbook.book.rules.assets import lack_of_funds, times, value_in_words
 from orderbook.book.rules.cancels import unless_overdue
 from orderbook.book.rules.matching import check_fill, self_trade_mode
 from orderbook.book.rules.order_reader import is_client_order_id
@@ -130,19 +132,28 @@ def _check_least_of_limit(book: Book, order: LiveOrder, price: i64, quantity: i6
 def check_least(book: Book, pair: Pair, price: i64, quantity: i64) -> i64:
     """Check the least quantity, and the least value unless the price is 0."""
     if quantity < pair.min_quantity:
-        return book.explain(c.QUANTITY_BELOW_LIMIT, f"the quantity must be at least {pair.min_quantity} lots")
+        return _below_quantity(book, pair)
     if pair.min_value and price and pair.value_of(price, quantity) < pair.min_value:
         return _below_value(book, pair)
     return c.OK
 
 
+def _below_quantity(book: Book, pair: Pair) -> i64:
+    base, _ = pair.name.split("/")
+    least = times(pair.min_quantity, [pair.lot])
+    return book.explain(c.QUANTITY_BELOW_LIMIT, f"the quantity must be at least {least} {base}")
+
+
 def _below_value(book: Book, pair: Pair) -> i64:
-    return book.explain(c.VALUE_BELOW_LIMIT, f"the value of an order must be at least {pair.min_value} units")
+    least = value_in_words(book, pair, pair.min_value)
+    return book.explain(c.VALUE_BELOW_LIMIT, f"the value of an order must be at least {least}")
 
 
 def _outside_collar(book: Book, pair: Pair) -> i64:
     low, high = pair.collar(pair.centre())
-    return book.explain(c.PRICE_OUTSIDE_COLLAR, f"the collar allows prices from {low} to {high} ticks")
+    _, quote = pair.name.split("/")
+    prices = f"from {times(low, [pair.tick])} to {times(high, [pair.tick])} {quote}"
+    return book.explain(c.PRICE_OUTSIDE_COLLAR, f"the collar allows prices {prices}")
 
 
 def _check_market_order(book: Book, order: LiveOrder) -> i64:
@@ -175,9 +186,11 @@ def _limit_to_funds(book: Book, order: LiveOrder) -> None:
 
 def _check_value(book: Book, pair: Pair, value: i64) -> i64:
     most = pair.max_value or i64(c.MAX_AMOUNT)
-    if value <= most:
-        return c.OK
-    return book.explain(c.VALUE_ABOVE_LIMIT, f"the value of an order can be at most {most} units")
+    return c.OK if value <= most else _above_value(book, pair, most)
+
+
+def _above_value(book: Book, pair: Pair, most: i64) -> i64:
+    return book.explain(c.VALUE_ABOVE_LIMIT, f"the value of an order can be at most {value_in_words(book, pair, most)}")
 
 
 def _check_may_stay(book: Book, order: LiveOrder, companions: i64) -> i64:

@@ -12,21 +12,22 @@ from typing import Generic, TypeVar
 from raftgroup.shares import exceeds_share
 
 T = TypeVar("T")
-MOST_REMEMBERED = 1024  # accounts of principals without waiting work
+MOST_REMEMBERED = 1024  # flows of principals without waiting work
 
 
-class Account(Generic[T]):
+class Flow(Generic[T]):
     """The waiting work of a principal, and the seconds that it has ``used``.
 
-    ``pace`` and ``ahead`` are maintained by the caller.
+    The caller maintains the other two fields: ``cost_estimate`` is the expected seconds for a unit of work, such as a
+    request or a byte, and ``ahead`` is the work in progress.
     """
 
-    __slots__ = ("ahead", "items", "pace", "used")
+    __slots__ = ("ahead", "cost_estimate", "items", "used")
 
-    def __init__(self, used: float, pace: float) -> None:
+    def __init__(self, used: float, cost_estimate: float) -> None:
         self.items: deque[T] = deque()
         self.used = used
-        self.pace = pace
+        self.cost_estimate = cost_estimate
         self.ahead = 0.0
 
 
@@ -41,81 +42,81 @@ class FairQueue(Generic[T]):
     ``used``.
     """
 
-    def __init__(self, pace: float = 0.0) -> None:
-        self._pace = pace  # for new principals
-        self._accounts: dict[str, Account[T]] = {}
-        self._order: list[tuple[float, int, Account[T]]] = []  # a heap of the accounts with waiting work
-        self._turn = count()  # sorts accounts with equal times
+    def __init__(self, cost_estimate: float = 0.0) -> None:
+        self._cost_estimate = cost_estimate  # for new principals
+        self._flows: dict[str, Flow[T]] = {}
+        self._order: list[tuple[float, int, Flow[T]]] = []  # a heap of the flows with waiting work
+        self._arrivals = count()  # sorts flows with equal times
         self._reached = 0.0  # what the principal that was served last had used
 
     def __bool__(self) -> bool:
         return bool(self._order)
 
     def put(self, principal: str, item: T) -> None:
-        account = self._accounts.get(principal)
-        if account is None:
-            account = self._open(principal)
-        account.items.append(item)
-        if len(account.items) == 1:
-            self._line_up(account)
+        flow = self._flows.get(principal)
+        if flow is None:
+            flow = self._open(principal)
+        flow.items.append(item)
+        if len(flow.items) == 1:
+            self._line_up(flow)
 
-    def next(self) -> Account[T]:
-        """Return the account that is served next. Raises IndexError if the queue is empty."""
+    def next(self) -> Flow[T]:
+        """Return the flow that is served next. Raises IndexError if the queue is empty."""
         return self._order[0][2]
 
-    def has_account_below(self, ahead: float) -> bool:
-        """Return whether an account with waiting work has less than ``ahead`` in progress."""
-        for _, _, account in self._order:  # noqa: SIM110 - a generator is slow, and this runs for each entry
-            if account.ahead < ahead:
+    def has_flow_below(self, ahead: float) -> bool:
+        """Return whether a flow with waiting work has less than ``ahead`` in progress."""
+        for _, _, flow in self._order:  # noqa: SIM110 - a generator is slow, and this runs for each entry
+            if flow.ahead < ahead:
                 return True
         return False
 
-    def take(self, ahead: float = inf) -> tuple[Account[T], T]:
-        """Remove the next item and return it with its account. Skip accounts with ``ahead`` or more in progress.
+    def take(self, ahead: float = inf) -> tuple[Flow[T], T]:
+        """Remove the next item and return it with its flow. Skip flows with ``ahead`` or more in progress.
 
         There must be such an item.
         """
         order = self._order
-        place = heappop(order)
-        if place[2].ahead >= ahead:
+        entry = heappop(order)
+        if entry[2].ahead >= ahead:
             skipped = []
-            while place[2].ahead >= ahead:
-                skipped.append(place)
-                place = heappop(order)
+            while entry[2].ahead >= ahead:
+                skipped.append(entry)
+                entry = heappop(order)
             for each in skipped:
                 heappush(order, each)
-        used, _, account = place
+        used, _, flow = entry
         if used > self._reached:
             self._reached = used
-        return account, account.items.popleft()
+        return flow, flow.items.popleft()
 
-    def charge(self, account: Account[T], seconds: float) -> None:
+    def charge(self, flow: Flow[T], seconds: float) -> None:
         """Charge for the item that was taken last. Must follow ``take`` immediately."""
-        account.used += seconds
-        if account.items:
-            self._line_up(account)
+        flow.used += seconds
+        if flow.items:
+            self._line_up(flow)
 
     def drop(self, is_over: Callable[[T], bool]) -> list[T]:
         """Remove and return the oldest items of each principal, up to the first for which ``is_over`` is false."""
         dropped: list[T] = []
-        for _, _, account in self._order:
-            while account.items and is_over(account.items[0]):
-                dropped.append(account.items.popleft())
+        for _, _, flow in self._order:
+            while flow.items and is_over(flow.items[0]):
+                dropped.append(flow.items.popleft())
         if dropped:
-            self._order = [place for place in self._order if place[2].items]
+            self._order = [entry for entry in self._order if entry[2].items]
             heapify(self._order)
         return dropped
 
-    def _line_up(self, account: Account[T]) -> None:
-        if account.used < self._reached:
-            account.used = self._reached
-        heappush(self._order, (account.used, next(self._turn), account))
+    def _line_up(self, flow: Flow[T]) -> None:
+        if flow.used < self._reached:
+            flow.used = self._reached
+        heappush(self._order, (flow.used, next(self._arrivals), flow))
 
-    def _open(self, principal: str) -> Account[T]:
-        if len(self._accounts) >= MOST_REMEMBERED + len(self._order):
-            self._accounts = {name: account for name, account in self._accounts.items() if account.items}
-        account = self._accounts[principal] = Account(self._reached, self._pace)
-        return account
+    def _open(self, principal: str) -> Flow[T]:
+        if len(self._flows) >= MOST_REMEMBERED + len(self._order):
+            self._flows = {name: flow for name, flow in self._flows.items() if flow.items}
+        flow = self._flows[principal] = Flow(self._reached, self._cost_estimate)
+        return flow
 
 
 class Budgets:

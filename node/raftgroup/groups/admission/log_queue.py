@@ -25,7 +25,7 @@ from math import inf
 
 from msgspec import Struct
 
-from raftgroup.groups.admission.fair_queue import Account, FairQueue
+from raftgroup.groups.admission.fair_queue import FairQueue, Flow
 from raftgroup.groups.admission.group_commit import ENOUGH, GroupCommit
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.runtime import Runtime
@@ -36,11 +36,11 @@ from raftgroup.sessions.state import Result
 REQUEST_BYTES = 1000  # the overhead of a request costs as much as this many bytes of commands
 JOINED_BYTES = 256 * REQUEST_BYTES  # maximum size of the requests that share a proposal or an entry
 JOINED_SECONDS = 0.002  # maximum expected time to apply the requests that share a proposal
-FIRST_PACE = 1e-7  # seconds per byte, for a principal without applied entries
+FIRST_COST_ESTIMATE = 1e-7  # seconds per byte, for a principal without applied entries
 SHARE = 0.2  # of the limit, for one of several principals
 SHARED_SECONDS = 1.0  # how long the share applies after a request of another principal
-LEAST_PACE = 1e-9
-_WEIGHT = 0.25  # of the newest proposal in the pace and the latency
+LEAST_COST_ESTIMATE = 1e-9
+_WEIGHT = 0.25  # of the newest proposal in the cost estimate and the latency
 _WEIGHT_OF_MORE = 0.02  # of a latency above the average, which is usually an outlier
 
 Done = Callable[[Result | None, GroupError | None], None]
@@ -71,12 +71,12 @@ class Pending(Queued, gc=False):
     unanswered: list[Done]  # the last request first; empty on other members than ``origin``
     requests: int = 0  # their number, on ``origin``
     leader: int = 0  # the leader that it was sent to
-    term: int = 0  # its place in the leader's log, or 0
+    term: int = 0  # its position in the leader's log, or 0
     index: int = 0
 
 
 class _InProgress(Struct, gc=False):
-    account: Account[Accepted | Pending]
+    flow: Flow[Accepted | Pending]
     size: int
     seconds: float  # expected duration of applying it
     expected: float  # when it would be applied if a commit took no time
@@ -94,7 +94,7 @@ class LogQueue:
         self._leads = False
         self._most_ahead = options.most_ahead
         self._longest_wait = options.proposal_timeout / 2
-        self._waiting: FairQueue[Accepted | Pending] = FairQueue(FIRST_PACE)
+        self._waiting: FairQueue[Accepted | Pending] = FairQueue(FIRST_COST_ESTIMATE)
         self._in_progress: dict[tuple[int, int], _InProgress] = {}  # by origin and number, oldest first
         self._ahead = 0.0  # expected seconds to apply the proposals in progress
         self._last_principal = ""
@@ -113,12 +113,12 @@ class LogQueue:
             self._group_commit.arrived(queued.size // REQUEST_BYTES if queued.is_joinable else ENOUGH)
         self._waiting.put(principal, queued)
 
-    def has_turn(self) -> bool:
+    def can_take(self) -> bool:
         """Return whether the next request can be let through."""
         if self._group_commit.is_gathering or not self._waiting:
             return False
         limit, limit_of_one = self._limits()
-        return self._ahead < limit and self._waiting.has_account_below(limit_of_one)
+        return self._ahead < limit and self._waiting.has_flow_below(limit_of_one)
 
     def _limits(self) -> tuple[float, float]:
         """Return the expected seconds that may be in progress: for all principals, and for one."""
@@ -135,14 +135,14 @@ class LogQueue:
             return []
         taken, size, now = [], 0, self._monotonic()
         limit, limit_of_one = self._limits()
-        while self._ahead < limit and waiting.has_account_below(limit_of_one):
-            account, first = waiting.take(limit_of_one)
-            pending = self._join(first, account) if isinstance(first, Accepted) else first
-            seconds = account.pace * pending.size
-            waiting.charge(account, seconds)
+        while self._ahead < limit and waiting.has_flow_below(limit_of_one):
+            flow, first = waiting.take(limit_of_one)
+            pending = self._join(first, flow) if isinstance(first, Accepted) else first
+            seconds = flow.cost_estimate * pending.size
+            waiting.charge(flow, seconds)
             self._ahead += seconds
-            account.ahead += seconds
-            progress = _InProgress(account, pending.size, seconds, now + self._ahead)
+            flow.ahead += seconds
+            progress = _InProgress(flow, pending.size, seconds, now + self._ahead)
             self._in_progress[pending.origin, pending.number] = progress
             taken.append(pending)
             size += pending.size if pending.is_joinable else 0
@@ -150,11 +150,11 @@ class LogQueue:
             self._group_commit.passed_on(size // REQUEST_BYTES, is_slow=self._latency >= self._most_ahead)
         return taken
 
-    def _join(self, first: Accepted, account: Account[Accepted | Pending]) -> Pending:
+    def _join(self, first: Accepted, flow: Flow[Accepted | Pending]) -> Pending:
         """Create a proposal of ``first`` and the requests behind it."""
-        joined, requests, size, waiting = [first.done], [first.request], first.size, account.items
+        joined, requests, size, waiting = [first.done], [first.request], first.size, flow.items
         if waiting and first.is_joinable:
-            most = min(JOINED_SECONDS / account.pace, JOINED_BYTES)
+            most = min(JOINED_SECONDS / flow.cost_estimate, JOINED_BYTES)
             while waiting and isinstance(following := waiting[0], Accepted):
                 if size + following.size > most or not following.is_joinable or following.role != first.role:
                     break
@@ -175,10 +175,10 @@ class LogQueue:
             return
         more = (now - ended.expected if now > ended.expected else 0.0) - self._latency
         self._latency += more * (_WEIGHT_OF_MORE if more > 0 else _WEIGHT)
-        account = ended.account
-        account.used += seconds - ended.seconds
-        pace = account.pace + _WEIGHT * (seconds / ended.size - account.pace)
-        account.pace = pace if pace > LEAST_PACE else LEAST_PACE
+        flow = ended.flow
+        flow.used += seconds - ended.seconds
+        estimate = flow.cost_estimate + _WEIGHT * (seconds / ended.size - flow.cost_estimate)
+        flow.cost_estimate = estimate if estimate > LEAST_COST_ESTIMATE else LEAST_COST_ESTIMATE
 
     def failed(self, origin: int, number: int) -> None:
         """End a proposal in progress that may never be applied."""
@@ -190,9 +190,9 @@ class LogQueue:
         if ended is not None:
             if self._in_progress:
                 self._ahead -= ended.seconds
-                ended.account.ahead -= ended.seconds
+                ended.flow.ahead -= ended.seconds
             else:
-                self._ahead = ended.account.ahead = 0.0  # without the errors of rounding
+                self._ahead = ended.flow.ahead = 0.0  # without the errors of rounding
         return ended
 
     def tick(self, now: float) -> list[Accepted | Pending]:

@@ -2,7 +2,7 @@
 
 A request waits in the member's ``LogQueue``, and leaves it as a part of a proposal. The leader appends the proposal.
 Another member forwards it to the leader, where it waits again, together with those of all members. The leader returns
-its place (term, index) in the log. The answer comes from this member's own state, when it applies the entry.
+its position (term, index) in the log. The answer comes from this member's own state, when it applies the entry.
 
 Each request ends in exactly one way:
 
@@ -13,10 +13,10 @@ this member applies the entry of the request              the answer
 the principal exceeds its budget, or see ``overload``     Unavailable
 it waits in a queue for half of its timeout               Unavailable
 the leader rejects the request, or there is no leader     Unavailable
-an entry of another term is committed at its place        Unavailable: the request was overwritten
-another leader, or the connection to the leader breaks    OutcomeUnknown, unless the request has a place in the log
+an entry of another term is committed at its position     Unavailable: the request was overwritten
+another leader, or the connection to the leader breaks    OutcomeUnknown, unless the request has a position in the log
 its deadline passes, or this member stops                 OutcomeUnknown if it was sent to a leader, or Unavailable
-a snapshot replaces the log at its place                  OutcomeUnknown
+a snapshot replaces the log at its position               OutcomeUnknown
 ========================================================  ========================================================
 """
 
@@ -80,7 +80,7 @@ class Proposals:
         self._leader = self._term = 0
         self._has_others = False  # the queue may contain proposals of other members
         self._sent: dict[int, Pending] = {}  # own proposals that were passed to a leader, by number
-        self._by_index: dict[int, list[int]] = {}  # their numbers, by their place in the log
+        self._by_index: dict[int, list[int]] = {}  # their numbers, by their position in the log
 
     def __len__(self) -> int:
         return len(self._sent)
@@ -144,9 +144,9 @@ class Proposals:
 
     # --- into the log -------------------------------------------------------------------------------------------------
 
-    def has_turn(self) -> bool:
+    def has_work(self) -> bool:
         """Return whether ``turn`` has something to do."""
-        return self._queue.has_turn()
+        return self._queue.can_take()
 
     def turn(self, leader: int, term: int) -> None:
         """Append or forward what the queue lets through. ``leader`` is the known leader of ``term``, or 0."""
@@ -169,11 +169,11 @@ class Proposals:
     def _append(self, taken: list[Pending]) -> None:
         entries = _in_entries(taken)
         try:
-            places = self._leadership.propose([[pending.encoded for pending in entry] for entry in entries])
+            positions = self._leadership.propose([[pending.encoded for pending in entry] for entry in entries])
         except Unavailable as error:
             self._reject(taken, error.reason)
         else:
-            self._report([(pending, place) for entry, place in zip(entries, places, strict=True) for pending in entry])
+            self._report([(each, at) for entry, at in zip(entries, positions, strict=True) for each in entry])
 
     def _forward(self, taken: list[Pending], leader: int) -> None:
         for frame in _in_frames(taken):
@@ -199,30 +199,30 @@ class Proposals:
                 self._queue.failed(queued.origin, queued.number)
         self._report([(queued, (reason,)) for queued in rejected if isinstance(queued, Pending)])
 
-    def _report(self, places: Sequence[tuple[Pending, tuple[Any, ...]]]) -> None:
+    def _report(self, outcomes: Sequence[tuple[Pending, tuple[Any, ...]]]) -> None:
         """Tell each member where its proposals are in the log, or why they aren't."""
         by_origin: dict[int, list[list[Any]]] = {}
-        for pending, place in places:
+        for pending, outcome in outcomes:
             if pending.origin == self._own:
-                self._place(pending.number, place)
+                self._note_outcome(pending.number, outcome)
             else:
-                by_origin.setdefault(pending.origin, []).append([pending.number, *place])
+                by_origin.setdefault(pending.origin, []).append([pending.number, *outcome])
                 self._budgets.give_back(pending.principal, pending.size)
         for origin, answers in by_origin.items():
             self._transport.send(origin, FrameKind.PROPOSED, answers)
 
     def proposed(self, answers: list[Any]) -> None:
         """Process answers of the leader: [number, term, index], or [number, reason] for a rejected proposal."""
-        for number, *place in answers:
-            self._place(number, place)
+        for number, *outcome in answers:
+            self._note_outcome(number, outcome)
 
-    def _place(self, number: int, place: Sequence[Any]) -> None:
+    def _note_outcome(self, number: int, outcome: Sequence[Any]) -> None:
         pending = self._sent.get(number)
-        if len(place) != 2:
-            (reason,) = place
+        if len(outcome) != 2:
+            (reason,) = outcome
             self._end(number, Unavailable(reason if reason in Unavailable.REASONS else "no_leader"))
         elif pending is not None and not pending.term:
-            pending.term, pending.index = int(place[0]), int(place[1])
+            pending.term, pending.index = int(outcome[0]), int(outcome[1])
             self._by_index.setdefault(pending.index, []).append(number)
 
     # --- answers ------------------------------------------------------------------------------------------------------
@@ -275,7 +275,7 @@ class Proposals:
         """End the proposals up to ``index``, because a snapshot replaced the log there."""
         for pending in list(self._sent.values()):
             if pending.term and pending.index <= index:
-                self._end(pending.number, OutcomeUnknown("a snapshot replaced the log at the place of the request"))
+                self._end(pending.number, OutcomeUnknown("a snapshot replaced the log at the outcome of the request"))
 
     def tick(self, now: float) -> None:
         """End the requests that have waited for too long."""
@@ -330,24 +330,24 @@ class Proposals:
 def _in_entries(proposals: list[Pending]) -> list[list[Pending]]:
     """Divide proposals into entries, in order."""
     entries: list[list[Pending]] = []
-    room = 0
+    bytes_left = 0
     for pending in proposals:
-        if not pending.is_joinable or pending.size > room:
+        if not pending.is_joinable or pending.size > bytes_left:
             entries.append([])
-            room = JOINED_BYTES if pending.is_joinable else 0
+            bytes_left = JOINED_BYTES if pending.is_joinable else 0
         entries[-1].append(pending)
-        room -= pending.size
+        bytes_left -= pending.size
     return entries
 
 
 def _in_frames(proposals: list[Pending]) -> list[list[Pending]]:
     """Divide proposals into lists of at most ``PROPOSE_BYTES``, in order."""
     frames: list[list[Pending]] = []
-    room = 0
+    bytes_left = 0
     for pending in proposals:
-        if len(pending.encoded) > room:
+        if len(pending.encoded) > bytes_left:
             frames.append([])
-            room = PROPOSE_BYTES
+            bytes_left = PROPOSE_BYTES
         frames[-1].append(pending)
-        room -= len(pending.encoded)
+        bytes_left -= len(pending.encoded)
     return frames

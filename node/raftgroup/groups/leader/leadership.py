@@ -34,7 +34,7 @@ from raftgroup.sessions.envelope import EntryType, Proposal, Request, encode_ent
 from raftgroup.sessions.errors import Unavailable
 from raftgroup.storage import OBSTACLES, Store
 
-Places = list[tuple[int, int]]  # (term, index) of each entry
+Positions = list[tuple[int, int]]  # (term, index) of each entry
 
 REASONS = {
     NotLeader: "no_leader",
@@ -82,8 +82,8 @@ class Leadership:
         self._next_transfer = 0.0
         self._transfer_interval = DISK_CHECK_SECONDS
 
-    def propose(self, entries: list[list[bytes]]) -> Places:
-        """Append entries, given as their proposals. Return their places in the log. Raises Unavailable.
+    def propose(self, entries: list[list[bytes]]) -> Positions:
+        """Append entries, given as their proposals. Return their positions in the log. Raises Unavailable.
 
         A new leader accepts requests when its first entry is committed and the initial commands of the state machine
         are in its log. So these precede all requests. The first leader of a group also waits until a majority
@@ -142,7 +142,7 @@ class Leadership:
     def _is_ready(self) -> bool:
         return self._soft_state.term == self._housekeeping.term and self._housekeeping.initial_done
 
-    def _append(self, entries: list[list[bytes]], stamp_ms: int, elapsed_ms: int) -> Places:
+    def _append(self, entries: list[list[bytes]], stamp_ms: int, elapsed_ms: int) -> Positions:
         try:
             term, first = self._node.propose([encode_entry(proposals, stamp_ms, elapsed_ms) for proposals in entries])
         except (NotLeader, ProposalsPaused, TooManyUncommitted) as error:

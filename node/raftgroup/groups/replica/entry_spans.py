@@ -78,7 +78,7 @@ class EntrySpans:
             for entry in entries:
                 span = self._appends.pop((entry.index, entry.term), None)
                 if span is not None:
-                    span.end(now, {**_place(entry), "raftgroup.entry_bytes": len(entry.payload)})
+                    span.end(now, {**_position(entry), "raftgroup.entry_bytes": len(entry.payload)})
 
     def committed(self, commit: int, term_at: Callable[[int], int | None]) -> None:
         """End the spans up to the index ``commit``. A quorum can have an entry before the leader's own disk has it."""
@@ -87,7 +87,7 @@ class EntrySpans:
             for index in [index for index in self._commits if index <= commit]:
                 entry, span = self._commits.pop(index)
                 if term_at(index) == entry.term:
-                    span.end(now, _place(entry))
+                    span.end(now, _position(entry))
 
     def applying(self, entry: Entry, metadata: Context, results: Iterator[Result], began: float) -> Iterator[Result]:
         """Pass on the result of a traced entry. Its span lasts from ``began`` until before the client is answered."""
@@ -95,7 +95,7 @@ class EntrySpans:
             span = self._begin("raftgroup.apply", metadata, began) if entry.index > self._last_index else None
             if span is not None:
                 events = {"raftgroup.events": 0 if result.replayed else len(result.events)}
-                span.end(self._now(), {**_place(entry), **_outcome(result), **events})
+                span.end(self._now(), {**_position(entry), **_outcome(result), **events})
             yield result
 
     def _received(self, metadata: Context | None) -> Context | None:
@@ -119,5 +119,5 @@ def _outcome(result: Result) -> dict[str, str]:
     return {"raftgroup.outcome": result.outcome.name.lower()}
 
 
-def _place(entry: Entry) -> dict[str, int]:
+def _position(entry: Entry) -> dict[str, int]:
     return {"raftgroup.index": entry.index, "raftgroup.term": entry.term}

@@ -420,7 +420,7 @@ class Replica:
         awaited = self._leader == self.node.id or len(self.proposals) > 0 or len(self._reads) > 0
         if self.phase is not _MEMBER or not self._committed.turn(awaited):
             return
-        if self._committed or self.proposals.has_turn():
+        if self._committed or self.proposals.has_work():
             self.wake()
         self.node.applied(self.state.index)
         self._reads.applied(self.state.index)

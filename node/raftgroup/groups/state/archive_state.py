@@ -68,7 +68,7 @@ class Position(Struct, frozen=True, array_like=True):
     log_bytes: int = 0  # archived since then
     gaps: int = 0
     last_gap: Gap | None = None
-    url: str = ""  # of the URL that has the object
+    url: str = ""  # of the archive that has the object
     holes: int = 0  # that had been reported when the newest chain began
 
 

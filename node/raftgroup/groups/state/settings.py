@@ -61,11 +61,11 @@ class Shares(NamedTuple):
 
 
 def shares(settings: Settings) -> Shares:
-    room = max(settings.member_memory - PROGRAM_BYTES, settings.member_memory // 4)
+    available = max(settings.member_memory - PROGRAM_BYTES, settings.member_memory // 4)
     return Shares(
-        settings.max_machine_bytes or room * 3 // 16,
-        settings.max_kept_bytes_of_all or room // 16,
-        settings.max_key_bytes or room // 32,
+        settings.max_machine_bytes or available * 3 // 16,
+        settings.max_kept_bytes_of_all or available // 16,
+        settings.max_key_bytes or available // 32,
     )
 
 

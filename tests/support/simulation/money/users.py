@@ -16,8 +16,7 @@ from typing import TYPE_CHECKING, Any
 from orderbook import ApiRejected, CommandRejected, Transfer, Withdrawal, book
 from orderbook.book.messages.constants import DAY_MS
 from orderbook.protocol.payable import is_payable
-from raftgroup.groups.batches import by_command
-from raftgroup.groups.member import GroupMember
+from raftgroup.groups.member import GroupMember, by_command
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import GroupError, RequestRejected, Unavailable

@@ -18,7 +18,7 @@ from pydantic import BaseModel
 
 from orderbook.book import EventKind, TopOfBook, to_json, typed
 from orderbook.book.messages.events import Rejected
-from orderbook.book.messages.raw_events import AMOUNT_FIELDS
+from orderbook.book.messages.raw_events import AMOUNT_FIELDS, KIND, OFFSET
 from orderbook.book.reads.event_json import event_json
 from orderbook.book.reads.visibility import MOST_NAMED
 from orderbook.protocol.fields import NoParameters, Parameters, Reading
@@ -188,13 +188,15 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
         visible = self.group.machine.visible(result.events, result.start, self.principal.name, self.principal.role)
         kept = omitted = 0
         for ordinal, event in enumerate(visible, start):
-            if event is None or event[1] < 0:
+            if event is None or event[OFFSET] < 0:
                 omitted += event is None and ordinal >= start + MOST_NAMED
                 continue
-            own = by_command[event[1]]
-            if kept >= MAX_EVENTS and own and event[0] in _UNBOUNDED and own[0][0][0] != EventKind.REJECTED:
-                omitted += 1
-                continue
+            own = by_command[event[OFFSET]]
+            if kept >= MAX_EVENTS and own and event[KIND] in _UNBOUNDED:
+                first, _ = own[0]
+                if first[KIND] != EventKind.REJECTED:
+                    omitted += 1
+                    continue
             kept += 1
             own.append((event, (result.log_index, ordinal)))
         return Outcomes(result.log_index, by_command, omitted, result.replayed)

@@ -17,21 +17,21 @@ from __future__ import annotations
 import asyncio
 from typing import NamedTuple
 
-from raftgroup.groups.admission.fair_queue import Account, Budgets, FairQueue
+from raftgroup.groups.admission.fair_queue import Budgets, FairQueue, Flow
 from raftgroup.runtime import Runtime, Timer
 from raftgroup.sessions.errors import Unavailable
 
 MAX_REQUESTS = 2048
 SLICE_SECONDS = 0.001  # for requests in one turn of the loop
 MAX_SKIPS = 16  # in one turn of the loop; each lets an order stream process a few dozen messages
-FIRST_PACE = 0.0001  # seconds for a request of a new principal
+FIRST_COST_ESTIMATE = 0.0001  # seconds for a request of a new principal
 _WEIGHT = 0.25  # of the latest request in a principal's average
 
 
 class _Start(NamedTuple):
-    """A request that may start: the account to charge, and the seconds that were charged in advance."""
+    """A request that may start: the flow to charge, and the seconds that were charged in advance."""
 
-    account: Account[asyncio.Future[_Start]]
+    flow: Flow[asyncio.Future[_Start]]
     expected: float
 
 
@@ -40,7 +40,7 @@ class RequestTurns:
         self._slice = slice_seconds
         self._runtime = runtime
         self._budgets = Budgets(limit)
-        self._queue: FairQueue[asyncio.Future[_Start]] = FairQueue(FIRST_PACE)
+        self._queue: FairQueue[asyncio.Future[_Start]] = FairQueue(FIRST_COST_ESTIMATE)
         self._running: _Start | None = None
         self._began = 0.0
         self._slice_end = 0.0  # 0 until the first request of a slice starts
@@ -91,7 +91,7 @@ class RequestTurns:
             turn: asyncio.Future[_Start] = asyncio.get_running_loop().create_future()
             is_alone = not self._queue
             self._queue.put(principal, turn)
-            is_short = self._queue.next().pace <= self._slice
+            is_short = self._queue.next().cost_estimate <= self._slice
             if is_alone and is_short and self._runtime.monotonic() < self._slice_end:
                 self._start_next()
             else:
@@ -103,7 +103,7 @@ class RequestTurns:
             if self._began < self._slice_end:
                 self._running = start
                 return
-            start.account.used -= start.expected  # an earlier one took longer than expected: wait for the next slice
+            start.flow.used -= start.expected  # an earlier one took longer than expected: wait for the next slice
 
     def _schedule(self) -> None:
         if not self._is_scheduled:
@@ -116,7 +116,7 @@ class RequestTurns:
         self._finish()
         self._slice_end = seconds = 0.0
         while self._queue and seconds < self._slice:
-            if self._queue.next().pace > self._slice and self._began < self._no_long_until:
+            if self._queue.next().cost_estimate > self._slice and self._began < self._no_long_until:
                 if self._timer is None:
                     self._timer = self._runtime.call_later(self._no_long_until - self._began, self._resume)
                 break
@@ -126,8 +126,8 @@ class RequestTurns:
 
     def _start_next(self) -> float:
         """Let the next request continue. Return the seconds that it is expected to take."""
-        account, turn = self._queue.take()
-        start = _Start(account, account.pace)
+        flow, turn = self._queue.take()
+        start = _Start(flow, flow.cost_estimate)
         self._queue.charge(*start)
         if turn.done():  # cancelled, because its client has disconnected
             return 0.0
@@ -139,11 +139,11 @@ class RequestTurns:
         began, self._began = self._began, self._runtime.monotonic()
         if self._running is None:
             return
-        account, expected = self._running
+        flow, expected = self._running
         self._running = None
         seconds = self._began - began
-        account.used += seconds - expected
-        account.pace += _WEIGHT * (seconds - account.pace)
+        flow.used += seconds - expected
+        flow.cost_estimate += _WEIGHT * (seconds - flow.cost_estimate)
         if seconds > self._slice:
             self._no_long_until = self._began + seconds
 
