@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from typing import Any
 
 from orderbook.book import HasAccount, Traders
-from orderbook.book.reads.lists import MAX_PAGE
+from orderbook.book.messages.queries import MAX_PAGE
 from orderbook.client.errors import NotAuthorized
 
 

@@ -19,8 +19,7 @@ from orderbook.book import (
     Suspension,
     Traders,
 )
-from orderbook.book.messages.queries import MAX_PAGE
-from orderbook.book.messages.queries import checked_limit
+from orderbook.book.messages.queries import MAX_PAGE, checked_limit
 from orderbook.client.backend import BaseClient, Consistency, Result
 from orderbook.client.records import Balance, Page, Trader
 

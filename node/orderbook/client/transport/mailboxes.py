@@ -21,8 +21,8 @@ from orderbook.book import (
     RejectReason,
     typed,
 )
-from orderbook.book.messages.raw_events import KIND, LAYOUTS, OFFSET
 from orderbook.book.messages.mailbox_items import typed_item
+from orderbook.book.messages.raw_events import KIND, LAYOUTS, OFFSET
 from orderbook.client.errors import ApiRejected, GroupError, MailboxLost, RequestRejected, Unavailable
 from orderbook.client.transport.batches import CLOSE_SECONDS, Batches
 from orderbook.client.transport.order_stream import OrderStream
