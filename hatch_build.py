@@ -128,8 +128,8 @@ def _download_charts() -> dict[str, bytes]:
     if (npm := shutil.which("npm")) is None:  # on Windows it is npm.cmd
         raise NotDownloaded("npm is not on the PATH")
     with tempfile.TemporaryDirectory() as scratch:
-        patience = ["--fetch-retries=1", "--fetch-retry-mintimeout=1000", "--fetch-timeout=15000"]  # not minutes
-        command = [npm, "pack", "--ignore-scripts", "--no-update-notifier", *patience, CHARTS_PACKAGE]
+        retries = ["--fetch-retries=1", "--fetch-retry-mintimeout=1000", "--fetch-timeout=15000"]  # not minutes
+        command = [npm, "pack", "--ignore-scripts", "--no-update-notifier", *retries, CHARTS_PACKAGE]
         done = subprocess.run(command, check=False, cwd=scratch, capture_output=True, text=True)
         if done.returncode:
             raise NotDownloaded(f"npm failed:\n{done.stderr}")

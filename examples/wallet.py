@@ -105,7 +105,7 @@ class Wallet:
         return Report(status.incarnation, status.awaits_resume, conflicts | dict(rejected.fetchall()))
 
     async def _go_back(self, client: AsyncClient, incarnation: str, awaits_resume: bool, horizon_ms: int) -> None:
-        """Continue after the newest safe record that the group has. Only a takeover outside of the law lacks any."""
+        """Continue after the newest safe record that the group has. Only a forced or unsafe takeover lacks any."""
         (safe,) = self._sql("SELECT safe FROM progress").fetchone()
         number = safe  # stays if the group has forgotten all these records
         query = "SELECT * FROM journal WHERE number <= ? AND time_ms > ? AND NOT is_dismissed ORDER BY number DESC"
@@ -233,7 +233,7 @@ async def run(wallet: Wallet, nodes: list[str]) -> None:
     access: dict[str, Any] = {name: os.environ.get(f"ORDERBOOK_{name.upper()}") or None for name in names}
     shown = None
     while True:
-        async with AsyncClient(nodes, patience=2, **access) as client:
+        async with AsyncClient(nodes, timeout=2, **access) as client:
             try:
                 while True:
                     if (report := await wallet.step(client)) != shown:

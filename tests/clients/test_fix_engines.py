@@ -139,7 +139,7 @@ async def test_no_order_or_report_is_lost_or_doubled(tmp_path: Path, engine: str
         await ask_for_market_data(venue)
         for session in venue.sessions:
             check_session_layer(session)
-        assert await venue.admin.check_laws() == []
+        assert await venue.admin.check_invariants() == []
         print(f"{engine}: {len(desk.requests)} requests, {len(feed)} reports; seconds until it traded again:")
         print(", ".join(f"{failure} {value:.2f}" for failure, value in seconds.items()))
 

@@ -122,7 +122,7 @@ async def test_orders_from_a_pod_and_through_a_port_forward_match_and_an_observe
     async with port_forward(group.namespace, names.client_service(group.name), names.CLIENT_PORT) as port:
         url = f"https://127.0.0.1:{port}"
         watcher, alice = [
-            AsyncClient(url, await mint_token(group, subject, role), ca=ca, server_name=host, patience=SECONDS)
+            AsyncClient(url, await mint_token(group, subject, role), ca=ca, server_name=host, timeout=SECONDS)
             for subject, role in (("watcher", "observer"), ("alice", "trader"))
         ]
         async with watcher, alice:

@@ -70,7 +70,7 @@ from orderbook import Client
 
 ca, token = os.environ["ORDERBOOK_CA"], os.environ["ORDERBOOK_TOKEN_FILE"]
 session = {"cancel_on_disconnect": True, "session_timeout_ms": 10_000}
-client = Client(sys.argv[1:], token_file=token, ca=ca, patience=300, **session)
+client = Client(sys.argv[1:], token_file=token, ca=ca, timeout=300, **session)
 for id in range(1, 21):
     client.place("bid", "ETH/USDC", 1, 100, id=id, trader="sleeper")
 print("placed", flush=True)

@@ -92,7 +92,7 @@ async def test_a_lost_majority_is_recovered_only_with_consent(
         )
         figures.note("majority lost: consent to a new incarnation (s)", time.monotonic() - began)
         assert list(ids(recovered["status"])) == [survivor], "the survivor is the only member"
-        assert str(ORDER) in await trader.run("orderbook", "orders", "--id", str(ORDER), "--patience", "120")
+        assert str(ORDER) in await trader.run("orderbook", "orders", "--id", str(ORDER), "--timeout", "120")
     await group.ready(3)
     figures.note("majority lost: consent to three members (s)", time.monotonic() - began)
 

@@ -11,7 +11,7 @@ import sys
 from orderbook import Client, Exchange
 
 nodes = sys.argv[1]
-with Client(nodes, trader="alice", patience=120) as client, client.fills("ETH/USDC") as fills:
+with Client(nodes, trader="alice", timeout=120) as client, client.fills("ETH/USDC") as fills:
     client.place("ask", "ETH/USDC", 2, 3000)
     place = ["place", "bid", "ETH/USDC", "1", "3010", "--trader", "bob", "--node", nodes]
     subprocess.run([sys.executable, "-m", "orderbook", *place], check=True)

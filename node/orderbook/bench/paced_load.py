@@ -17,7 +17,7 @@ from orderbook.protocol.order_frames import BatchAnswer
 from raftgroup.sessions.errors import GroupError
 
 MAX_UNANSWERED = 200  # batches; sending pauses beyond that
-PATIENCE_SECONDS = 120.0
+TIMEOUT_SECONDS = 120.0
 
 
 class PacedTrader:
@@ -67,11 +67,11 @@ class EventReader:
 
     def __init__(self, client: AsyncClient, ledger: OrderLedger) -> None:
         self._ledger = ledger
-        self._feed: Feed[LoggedEvent] = client.open_feed(FeedKind.EVENTS, patience=PATIENCE_SECONDS)
+        self._feed: Feed[LoggedEvent] = client.open_feed(FeedKind.EVENTS, timeout=TIMEOUT_SECONDS)
         self._task = asyncio.create_task(self._read())
 
     async def ready(self) -> None:
-        await self._feed.when(PATIENCE_SECONDS).subscribed()
+        await self._feed.when(TIMEOUT_SECONDS).subscribed()
 
     async def reached(self, index: int) -> None:
         """Wait until the ledger contains all events up to ``index``. Raises FeedBroken."""

@@ -151,7 +151,7 @@ def _names(traders: int) -> list[str]:
 
 
 def _admin_of(access: Access) -> AsyncClient:
-    return AsyncClient(access.nodes, access.token(ADMIN, "admin"), ca=access.ca, patience=START_SECONDS)
+    return AsyncClient(access.nodes, access.token(ADMIN, "admin"), ca=access.ca, timeout=START_SECONDS)
 
 
 def _stream_traders(access: Access, names: list[str]) -> list[Callable[[], Trader]]:

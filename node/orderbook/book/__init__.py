@@ -100,7 +100,7 @@ from orderbook.book.messages.order_state import OrderState
 from orderbook.book.messages.queries import (
     Assets,
     Balances,
-    BrokenLaws,
+    BrokenInvariants,
     Expiries,
     Fills,
     FindOrder,
@@ -251,7 +251,7 @@ __all__ = [
     "FindSuspension",
     "Suspension",
     "References",
-    "BrokenLaws",
+    "BrokenInvariants",
     "Mailboxes",
     "MailboxView",
     "MailboxItems",

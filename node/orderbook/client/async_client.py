@@ -54,9 +54,9 @@ class AsyncClient(AsyncTrading):
     server_name: the name in the nodes' certificates, if it differs from the host of the URL.
     credentials: replaces these four arguments, for example to use an SSL context.
     trader: the default of all methods; by default the subject of the token.
-    patience: the time in seconds without an answer after which a call fails, with Unavailable or OutcomeUnknown.
+    timeout: the time in seconds without an answer after which a call fails, with Unavailable or OutcomeUnknown.
     attempt_timeout: the time in seconds to wait for one node before trying the next.
-    cancel_on_disconnect: cancel the orders of this client when it is closed, when it gives up after ``patience``, or
+    cancel_on_disconnect: cancel the orders of this client when it is closed, when it gives up after ``timeout``, or
         when the group has had no contact with it for ``session_timeout_ms``. Orders with a ``key`` stay.
     tracer: receives a span for each batch of commands. The spans of the nodes are its children.
     http: a connection pool that several clients share. The client does not close it.
@@ -75,7 +75,7 @@ class AsyncClient(AsyncTrading):
         server_name: str | None = None,
         credentials: ClientCredentials | None = None,
         trader: str = "",
-        patience: float = 15.0,
+        timeout: float = 15.0,
         attempt_timeout: float = 5.0,
         cancel_on_disconnect: bool = False,
         session_timeout_ms: int = SESSION_TIMEOUT_MS,
@@ -91,7 +91,7 @@ class AsyncClient(AsyncTrading):
                 token, token_file = _variable("TOKEN"), _variable("TOKEN_FILE")
             ca, server_name = ca or _variable("CA"), server_name or _variable("SERVER_NAME")
         credentials = credentials or ClientCredentials(token, _path(token_file), server_name=server_name, ca=_path(ca))
-        times = patience, attempt_timeout
+        times = timeout, attempt_timeout
         session = cancel_on_disconnect, session_timeout_ms
         urls = node_urls(nodes, credentials)
         self._remote = Remote(Settings(urls, credentials, *times, *session, tracer, http, answer_bytes))
@@ -168,7 +168,7 @@ class AsyncClient(AsyncTrading):
 
         async def ask(node: str) -> None:
             try:
-                answer = await connection.call("GET", "/v1/group", address=node, patience=0)
+                answer = await connection.call("GET", "/v1/group", address=node, timeout=0)
                 connection.learn_nodes(node, answer)
                 found[node] = self._read("GroupResponse", answer)
             except GroupError as error:
@@ -217,9 +217,11 @@ class AsyncClient(AsyncTrading):
         async with self._command_lock:
             await self._run_with_new_key(DropMailbox(name, trader))
 
-    async def check_laws(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
-        """Check the laws of accounts on one node, and return a sentence for each violation."""
-        return list((await self.request("GET", "/v1/laws", {"consistency": consistency}, node=node))["violations"])
+    async def check_invariants(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
+        """Check the invariants of accounts on one node, and return a sentence for each violation."""
+        return list(
+            (await self.request("GET", "/v1/invariants", {"consistency": consistency}, node=node))["violations"]
+        )
 
     async def audit_trail(
         self,
@@ -279,7 +281,7 @@ class AsyncClient(AsyncTrading):
         """
         body = {"name": name, "id": id, "last_term": last_term, "last_index": last_index, "force": force}
         settings = self._remote.settings
-        seconds = max(settings.attempt_timeout, settings.patience)  # the one attempt gets all the time
+        seconds = max(settings.attempt_timeout, settings.timeout)  # the one attempt gets all the time
         answer = await self.request("POST", "/v1/recovery", body=body, node=node, attempt_timeout=seconds)
         return self._read("RecoveryResponse", answer, OutcomeUnknown)  # type: ignore[no-any-return]
 

@@ -205,7 +205,7 @@ class Client(Trading):
     revoke = _blocking(AsyncClient.revoke)
     mailboxes = _blocking(AsyncClient.mailboxes)
     drop_mailbox = _blocking(AsyncClient.drop_mailbox)
-    check_laws = _blocking(AsyncClient.check_laws)
+    check_invariants = _blocking(AsyncClient.check_invariants)
     transfer_leadership = _blocking(AsyncClient.transfer_leadership)
     change_members = _blocking(AsyncClient.change_members)
     snapshot = _blocking(AsyncClient.snapshot)

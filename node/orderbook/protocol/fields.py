@@ -178,7 +178,7 @@ class PairPath(Parameters):
         return f"{self.base}/{self.quote}"
 
 
-class Reading(Parameters):
+class ReadQuery(Parameters):
     """The consistency of a read."""
 
     consistency: QueryConsistency = "strong"
@@ -193,5 +193,5 @@ class Reading(Parameters):
         return self
 
 
-class TraderReading(Reading):
+class TraderQuery(ReadQuery):
     trader: QueryTrader | None = None

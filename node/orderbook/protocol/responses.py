@@ -302,7 +302,7 @@ class AssetsResponse(f.Document):
     assets: list[Asset]
 
 
-class LawsResponse(f.Document):
+class InvariantsResponse(f.Document):
     """Without violations, the balances add up to the supply, none is negative, and holds match what is open."""
 
     index: f.Index

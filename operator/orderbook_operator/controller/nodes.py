@@ -265,7 +265,7 @@ class NodeClients:
             credentials=client_credentials,
             http=self._http,
             attempt_timeout=seconds,
-            patience=0.0,
+            timeout=0.0,
             answer_bytes=ANSWER_BYTES,
         )
 

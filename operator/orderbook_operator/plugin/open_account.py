@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from orderbook.cli.framework.connection import EXIT_USAGE, Patience, use_credentials
+from orderbook.cli.framework.connection import EXIT_USAGE, Timeout, use_credentials
 from orderbook.cli.venue import api_keys
 from orderbook.cli.venue.open_account import (
     Existing,
@@ -44,7 +44,7 @@ def open_account(
     existing: Existing = False,
     namespace: Namespace = None,
     context: Context = None,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Open an account, and print a shell script with all that its trader needs.
@@ -78,7 +78,7 @@ def open_account(
     found, nodes, gateway = asyncio.run(prepare())
     with open_endpoints(found, login) as endpoints:
         use_credentials(endpoints.credentials)
-        open_with(trader, nodes, gateway, existing, ",".join(endpoints.addresses), patience, as_json)
+        open_with(trader, nodes, gateway, existing, ",".join(endpoints.addresses), timeout, as_json)
 
 
 async def _node_access(

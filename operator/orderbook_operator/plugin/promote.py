@@ -16,7 +16,7 @@ from typing import Annotated
 
 import typer
 
-from orderbook.cli.framework.connection import EXIT_UNAVAILABLE, Patience, run, use_credentials
+from orderbook.cli.framework.connection import EXIT_UNAVAILABLE, Timeout, run, use_credentials
 from orderbook.cli.framework.output import make_output_optional
 from orderbook.cli.framework.program import check_pattern
 from orderbook.cli.framework.tables import printable
@@ -69,7 +69,7 @@ def promote(
     token: Token = None,
     token_file: TokenFile = None,
     ca: Authorities = None,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
 ) -> None:
     """Promote a standby, after showing which fees, limits, pairs and assets its spec would change.
 
@@ -86,7 +86,7 @@ def promote(
     found = asyncio.run(_find_standby(location, group, login))
     with open_endpoints(found, login) as endpoints:
         use_credentials(endpoints.credentials)
-        market, listed = run(",".join(endpoints.addresses), _read_market, patience=patience)
+        market, listed = run(",".join(endpoints.addresses), _read_market, timeout=timeout)
     lines = list(differences(found.resource.spec, market, listed))
     if lines:
         typer.echo(f"after the promotion, the spec of {group} changes these settings of the other group:")

@@ -1,4 +1,4 @@
-"""Holds, settlement, fees and assets. The driver checks the laws after every entry."""
+"""Holds, settlement, fees and assets. The driver checks the invariants after every entry."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from orderbook.book import (
     FEE_ACCOUNT,
     Assets,
     Balances,
-    BrokenLaws,
+    BrokenInvariants,
     ChangePair,
     DefineAsset,
     DefinePair,
@@ -179,7 +179,7 @@ def test_a_stop_that_holds_nothing_can_outlast_its_account_and_pays_the_fees_of_
     market = funded()
     market.buy(1, 10, None, kind="market", trigger_price=10)
     market.do(RequestWithdrawal("out", 1, "bob", "USDC", 1000), SettleWithdrawal("out"))
-    assert market.machine.query(BrokenLaws()) == []
+    assert market.machine.query(BrokenInvariants()) == []
     market.do(ChangePair(PAIR, taker_fee=100_000))
     market.deposit("bob", "USDC", 110)
     market.sell(2, 11, at=10)
@@ -210,10 +210,10 @@ def test_a_book_with_pairs_cannot_get_accounts():
     assert market.machine.query(Balances("bob")) is None
 
 
-def test_each_broken_law_is_reported():
+def test_each_broken_invariant_is_reported():
     machine = funded().machine
     machine._book.traders["alice"].balances[1] = -1
-    assert machine.query(BrokenLaws()) == [
+    assert machine.query(BrokenInvariants()) == [
         "alice has a negative balance of ETH: 100 free, -1 held",
         "alice holds -1 of ETH, but its orders and withdrawals need 0",
         "the balances of ETH are 99, but its supply is 100",

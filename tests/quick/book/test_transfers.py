@@ -5,7 +5,7 @@ import pytest
 from orderbook.book import (
     FEE_ACCOUNT,
     Assets,
-    BrokenLaws,
+    BrokenInvariants,
     Configure,
     Deposit,
     FindTransfer,
@@ -34,7 +34,7 @@ def opened(kind=RestartingMarket):
 def outcomes(market, *commands):
     """Return for each event its reason for a rejection, or its kind."""
     market.do(*commands)
-    assert market.machine.query(BrokenLaws()) == []
+    assert market.machine.query(BrokenInvariants()) == []
     return [event.reason if event.kind.name == "REJECTED" else event.kind.name.lower() for event in market.events]
 
 

@@ -45,13 +45,13 @@ def test_exit_codes(error: Exception, code: int) -> None:
 
 
 def test_an_unreachable_node_is_named_and_the_exit_code_is_3() -> None:
-    result = run("pairs", "--node", "127.0.0.1:1", "--patience", "0")
+    result = run("pairs", "--node", "127.0.0.1:1", "--timeout", "0")
     assert result.exit_code == 3
     assert "http://127.0.0.1:1" in result.stderr
 
 
 def test_with_json_an_error_is_json() -> None:
-    result = run("pairs", "--node", "127.0.0.1:1", "--patience", "0", "--json")
+    result = run("pairs", "--node", "127.0.0.1:1", "--timeout", "0", "--json")
     assert result.exit_code == 3
     assert '"code": "unavailable"' in result.stdout
 
@@ -62,7 +62,7 @@ def test_the_default_is_the_first_three_nodes_of_a_local_group() -> None:
 
 def test_nodes_come_from_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ORDERBOOK_NODES", "127.0.0.1:2")
-    result = run("fills", "--patience", "0")
+    result = run("fills", "--timeout", "0")
     assert "http://127.0.0.1:2" in result.stderr
 
 
@@ -82,4 +82,4 @@ async def test_after_a_change_an_error_does_not_claim_that_nothing_was_executed(
     application.router.add_route("*", "/{path:.*}", answer)
     async with TestServer(application) as server:
         with pytest.raises(raised):
-            await connect([str(server.make_url(""))], job, patience=0)
+            await connect([str(server.make_url(""))], job, timeout=0)

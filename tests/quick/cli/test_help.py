@@ -77,7 +77,7 @@ def test_an_unknown_option_is_an_error(name: str) -> None:
         ("fills", "--since", "1_0,0"),
         ("fills", "--limit", "1_0"),
         ("fills", "--limit", "10001"),
-        ("fills", "--patience", "nan"),
+        ("fills", "--timeout", "nan"),
         ("fills", "--token-file", ""),
         ("pairs", "--tick", "0.1"),
         ("local", "--auth", "none", "--nodes", "0"),

@@ -1,4 +1,4 @@
-"""``AsyncClient`` and ``Client`` with three members in this process: failures of nodes, order, and patience."""
+"""``AsyncClient`` and ``Client`` with three members in this process: failures of nodes, order, and timeout."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ async def test_the_commands_of_admins_keep_their_place_among_orders(tmp_path):
 
 
 async def test_calls_behind_one_that_finds_no_node_fail_with_it():
-    async with AsyncClient("http://127.0.0.1:1", patience=0) as client:
+    async with AsyncClient("http://127.0.0.1:1", timeout=0) as client:
         errors = await asyncio.gather(client.amend(1, price=1), client.cancel(1), return_exceptions=True)
     assert [isinstance(error, Unavailable) for error in errors] == [True, True]
     assert str(errors[1]).startswith("not sent, because an earlier call has failed: http://127.0.0.1:1")
@@ -142,9 +142,9 @@ async def test_cancel_on_disconnect_applies_when_a_connection_breaks(tmp_path):
         assert (event.order_id, event.reason) == (placed.order_id, "session_closed")
 
 
-async def test_an_order_that_outlasts_the_patience_fails_and_is_never_sent_later(tmp_path):
+async def test_an_order_that_outlasts_the_timeout_fails_and_is_never_sent_later(tmp_path):
     async with Nodes(tmp_path) as nodes:
-        client = nodes.client("ada", patience=0.5, attempt_timeout=0.5)
+        client = nodes.client("ada", timeout=0.5, attempt_timeout=0.5)
         await client.place("ask", PAIR, 1, 300)
         await nodes.stop("ada")
         with pytest.raises((Unavailable, OutcomeUnknown), match=nodes.urls["ada"]):  # it may not have noticed yet
@@ -172,7 +172,7 @@ async def test_the_status_of_each_node_or_its_error_is_returned(tmp_path):
 
 async def test_several_threads_use_a_blocking_client(tmp_path):
     def trade(urls: list[str]) -> None:
-        with Client(urls, patience=SECONDS) as client, ThreadPoolExecutor(8) as threads:
+        with Client(urls, timeout=SECONDS) as client, ThreadPoolExecutor(8) as threads:
             fills = client.fills()
             reading = threads.submit(list, fills)
             list(threads.map(lambda n: client.place("ask", PAIR, 1, 300 + n), range(40)))
@@ -190,7 +190,7 @@ async def test_several_threads_use_a_blocking_client(tmp_path):
 
 def test_a_blocking_client_that_is_dropped_ends_its_thread():
     before = set(threading.enumerate())
-    client = Client("http://127.0.0.1:1", patience=0)
+    client = Client("http://127.0.0.1:1", timeout=0)
     with pytest.raises(Unavailable, match=r"127\.0\.0\.1:1"):
         client.place("ask", PAIR, 1, 1)
     [thread] = [each for each in set(threading.enumerate()) - before if each.name == "orderbook client"]

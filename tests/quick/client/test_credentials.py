@@ -65,14 +65,14 @@ async def guarded(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterat
 
 async def test_commands_fail_at_once_if_all_nodes_reject_the_token(guarded: Guarded) -> None:
     expired = MINTER.token("trader", "alice", now=time.time() - 7200)
-    async with AsyncClient(guarded.url, expired, patience=SECONDS) as client:
+    async with AsyncClient(guarded.url, expired, timeout=SECONDS) as client:
         for call in (client.cancel_all(), client.pairs(), client.cancel_all()):
             with pytest.raises(NotAuthorized, match="the token has expired"):
                 await call
 
 
 async def test_a_trader_gets_its_own_name_and_no_other_rights(guarded: Guarded) -> None:
-    alice, bob = (AsyncClient(guarded.url, MINTER.token("trader", name), patience=SECONDS) for name in ("alice", "bob"))
+    alice, bob = (AsyncClient(guarded.url, MINTER.token("trader", name), timeout=SECONDS) for name in ("alice", "bob"))
     async with alice, bob:
         fills = await alice.fills()
         await alice.place("ask", PAIR, 1, 5)
@@ -88,7 +88,7 @@ async def test_a_trader_gets_its_own_name_and_no_other_rights(guarded: Guarded) 
 @pytest.mark.parametrize("guarded", [{"pairs": (), "accounts": True}], indirect=True)
 async def test_only_an_admin_is_told_the_names_that_resemble_a_typo(guarded: Guarded) -> None:
     roles = (("admin", "root"), ("wallet", "bank"), ("trader", "alcie"))
-    admin, wallet, trader = (AsyncClient(guarded.url, MINTER.token(*role), patience=SECONDS) for role in roles)
+    admin, wallet, trader = (AsyncClient(guarded.url, MINTER.token(*role), timeout=SECONDS) for role in roles)
     lack = "insufficient funds: alcie needs 5 USDC and has 0 USDC free"
     suggestion = f"{lack}. alcie has no account; did you mean alice?"
     async with admin, wallet, trader:
@@ -109,7 +109,7 @@ async def test_only_an_admin_is_told_the_names_that_resemble_a_typo(guarded: Gua
 async def test_a_session_continues_with_a_renewed_token(guarded: Guarded, tmp_path: Path) -> None:
     file = tmp_path / "token"
     file.write_text(MINTER.token("trader", "alice"))
-    async with AsyncClient(guarded.url, token_file=file, cancel_on_disconnect=True, patience=SECONDS) as client:
+    async with AsyncClient(guarded.url, token_file=file, cancel_on_disconnect=True, timeout=SECONDS) as client:
         await client.place("bid", PAIR, 1, 5, id=1)
         newer = Minter()
         guarded.access.keys = TokenKeys.parse(newer.jwks)
@@ -124,10 +124,10 @@ async def test_requests_are_retried_while_the_token_can_be_renewed(guarded: Guar
     file = tmp_path / "token"
     expired = MINTER.token("trader", "alice", now=time.time() - 7200)
     file.write_text(expired)
-    async with AsyncClient(guarded.url, token_file=file, patience=0.1) as impatient:
+    async with AsyncClient(guarded.url, token_file=file, timeout=0.1) as impatient:
         with pytest.raises(NotAuthorized, match="the token has expired"):
             await impatient.pairs()
-    async with AsyncClient(guarded.url, token_file=file, patience=SECONDS) as client:
+    async with AsyncClient(guarded.url, token_file=file, timeout=SECONDS) as client:
         guarded.members.runtime.call_later(0.2, file.write_text, MINTER.token("trader", "alice"))
         assert await client.pairs()
 
@@ -137,7 +137,7 @@ async def test_a_revocation_ends_the_streams_and_requests_of_a_name(guarded: Gua
     root, bob = MINTER.token("admin", "root"), MINTER.token("trader", "bob")
     async with AsyncExitStack() as stack:
         root, alice, bob = [
-            await stack.enter_async_context(AsyncClient(guarded.url, token, patience=SECONDS))
+            await stack.enter_async_context(AsyncClient(guarded.url, token, timeout=SECONDS))
             for token in (root, from_a_fast_clock, bob)
         ]
         fills = await alice.fills()
@@ -152,7 +152,7 @@ async def test_a_revocation_ends_the_streams_and_requests_of_a_name(guarded: Gua
                 await call
 
         guarded.access.valid_from = lambda name: 0  # like a node that has not applied the revocation
-        async with AsyncClient(guarded.url, from_a_fast_clock, patience=SECONDS) as late:
+        async with AsyncClient(guarded.url, from_a_fast_clock, timeout=SECONDS) as late:
             for key in (None, "over HTTP"):
                 with pytest.raises(CommandRejected, match="token revoked"):
                     await late.place("bid", PAIR, 1, 5, key=key)
@@ -163,7 +163,7 @@ async def test_an_issuer_replaces_its_cached_token_after_a_revocation(guarded: G
     guarded.access._now = lambda: time.time() + ahead[0]
     mint = cache(lambda: MINTER.token("admin", "root", now=guarded.access._now()))
     credentials = ClientCredentials().with_token(mint, mint.cache_clear)
-    async with AsyncClient(guarded.url, credentials=credentials, patience=SECONDS) as root:
+    async with AsyncClient(guarded.url, credentials=credentials, timeout=SECONDS) as root:
         ahead[0] = await root.revoke("root") / 1000 - time.time()
         assert await root.pairs()
 

@@ -207,8 +207,8 @@ async def test_a_gap_is_raised_after_waiting_for_an_unreachable_node(nodes):
     nodes.kill("a")
     for name in ("b", "c"):
         nodes.start_empty(name)
-    patient = nodes.feed(start=(1, 0), patience=60)
-    hasty = nodes.feed(start=(1, 0), patience=0.05)
+    patient = nodes.feed(start=(1, 0), timeout=60)
+    hasty = nodes.feed(start=(1, 0), timeout=0.05)
     with pytest.raises(Gap):
         await take(hasty, 1)
     assert not patient._items
@@ -235,7 +235,7 @@ async def test_after_a_gap_the_feed_continues_at_the_node_with_the_oldest_events
             return await super().open(address, request)
 
     source = nodes.source()
-    other = nodes.feed(source=Dying(source._feeds_of, source.addresses), start=(1, 0), patience=0.05)
+    other = nodes.feed(source=Dying(source._feeds_of, source.addresses), start=(1, 0), timeout=0.05)
     with pytest.raises(Gap) as gap:
         await take(other, 1)
     assert (gap.value.first_available, other.address) == ((3, 0), "b")
@@ -421,7 +421,7 @@ async def test_a_feed_waits_for_a_single_member_that_is_catching_up(nodes):
 
 
 async def test_a_feed_waits_for_a_pair_that_is_not_defined_yet(nodes):
-    feed = nodes.feed(pair="XRP/USDC", patience=60)
+    feed = nodes.feed(pair="XRP/USDC", timeout=60)
     await until(lambda: len(nodes.opened) > 3)
     nodes.by_name["c"].define("XRP/USDC")
     await feed.when(5).subscribed()
@@ -429,7 +429,7 @@ async def test_a_feed_waits_for_a_pair_that_is_not_defined_yet(nodes):
 
 
 async def test_an_unknown_pair_is_rejected(nodes):
-    feed = nodes.feed(pair="XRP/USDC", patience=0.1)
+    feed = nodes.feed(pair="XRP/USDC", timeout=0.1)
     with pytest.raises(SubscriptionRejected):
         await feed.when(5).subscribed()
     with pytest.raises(SubscriptionRejected, match="no pair XRP/USDC") as refused:

@@ -90,14 +90,14 @@ async def nodes() -> AsyncIterator[Callable[..., object]]:
     session = aiohttp.ClientSession()
 
     async def start(
-        *nodes: FakeNode, down: int = 0, patience: float = 5.0, attempt_timeout: float = 5.0
+        *nodes: FakeNode, down: int = 0, timeout: float = 5.0, attempt_timeout: float = 5.0
     ) -> HttpConnection:
         for node in nodes:
             await node.start()
             started.append(node)
         addresses = [f"http://127.0.0.1:{unused_port()}" for _ in range(down)] + [node.url for node in nodes]
         runtime = AsyncioRuntime(failed)
-        return HttpConnection(runtime, session, addresses, patience=patience, attempt_timeout=attempt_timeout)
+        return HttpConnection(runtime, session, addresses, timeout=timeout, attempt_timeout=attempt_timeout)
 
     yield start
     await session.close()
@@ -112,9 +112,9 @@ async def test_the_next_node_is_used_if_one_is_down(nodes) -> None:
     assert client.address == node.url  # the next request goes there first
 
 
-async def test_without_patience_each_node_gets_one_request(nodes) -> None:
+async def test_with_a_timeout_of_zero_each_node_gets_one_request(nodes) -> None:
     node = FakeNode("a", OK)
-    client = await nodes(node, down=3, patience=0.0)
+    client = await nodes(node, down=3, timeout=0.0)
     assert await read(client) == {"index": 7}
 
 
@@ -185,7 +185,7 @@ async def test_the_leader_is_found_by_its_name(nodes) -> None:
 
 async def test_the_error_names_a_leader_without_a_known_address(nodes) -> None:
     first = FakeNode("a", (421, error("not_leader", leader="elsewhere")))
-    client = await nodes(first, patience=0.1)
+    client = await nodes(first, timeout=0.1)
     with pytest.raises(Unavailable) as raised:
         await without_key(client)
     assert raised.value.reason == "no_leader"
@@ -193,7 +193,7 @@ async def test_the_error_names_a_leader_without_a_known_address(nodes) -> None:
 
 
 async def test_the_error_names_all_unreachable_addresses(nodes) -> None:
-    client = await nodes(down=2, patience=0.1)
+    client = await nodes(down=2, timeout=0.1)
     with pytest.raises(Unreachable) as raised:
         await with_key(client)
     assert all(address in str(raised.value) for address in client.addresses)
@@ -204,7 +204,7 @@ async def test_the_error_of_unreachable_nodes_is_the_same_in_all_processes() -> 
     async with aiohttp.ClientSession() as session:
         credentials = ClientCredentials(tls=ssl.create_default_context())
         address = f"https://127.0.0.1:{unused_port()}"
-        client = HttpConnection(AsyncioRuntime(failed), session, [address], credentials, patience=0.0)
+        client = HttpConnection(AsyncioRuntime(failed), session, [address], credentials, timeout=0.0)
         with pytest.raises(Unreachable) as raised:
             await read(client)
     assert "Cannot connect" in str(raised.value)
@@ -220,7 +220,7 @@ async def test_the_error_names_the_right_scheme(given: str, right: str) -> None:
     server = await asyncio.start_server(end, "127.0.0.1")
     async with server, aiohttp.ClientSession() as session:
         address = f"{given}://127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        client = HttpConnection(AsyncioRuntime(failed), session, [address], patience=0.0)
+        client = HttpConnection(AsyncioRuntime(failed), session, [address], timeout=0.0)
         with pytest.raises(Unreachable, match=f"TLS has an address that begins with {right}://"):
             await read(client)
 
@@ -236,7 +236,7 @@ async def test_an_invalid_key_is_rejected(nodes, key: str) -> None:
 
 async def test_the_outcome_stays_unknown_if_the_retries_fail(nodes) -> None:
     first = FakeNode("a", "breaks", NOT_READY)
-    client = await nodes(first, patience=0.2)
+    client = await nodes(first, timeout=0.2)
     with pytest.raises(OutcomeUnknown):
         await with_key(client)
 
@@ -261,7 +261,7 @@ async def test_the_outcome_of_a_write_is_unknown_after_a_server_error(nodes, ans
     client = await nodes(first, second)
     assert await with_key(client) == {"index": 7}
     assert first.got[0] == second.got[0], "repeated with the same key"
-    client = await nodes(FakeNode("a", answer), patience=0.1)
+    client = await nodes(FakeNode("a", answer), timeout=0.1)
     with pytest.raises(OutcomeUnknown):
         await with_key(client)
     with pytest.raises(OutcomeUnknown):
@@ -272,7 +272,7 @@ async def test_the_outcome_of_a_write_is_unknown_after_a_server_error(nodes, ans
 
 async def test_aiohttp_does_not_repeat_writes(nodes) -> None:
     """aiohttp repeats DELETE and PUT by default. The client would mistake the second answer for the first."""
-    client = await nodes(FakeNode("a", "breaks", NOT_READY), patience=0.1)
+    client = await nodes(FakeNode("a", "breaks", NOT_READY), timeout=0.1)
     with pytest.raises(OutcomeUnknown):
         await client.call("DELETE", "/v1/orders/1", key="k")
     node = FakeNode("a", "breaks", (409, error("membership_rejected")))
@@ -295,8 +295,8 @@ async def test_an_expired_token_leaves_the_outcome_of_an_earlier_attempt_unknown
     await nodes(node)
     async with aiohttp.ClientSession() as http:
         credentials = ClientCredentials(token_file=file)
-        addresses = [node.url] * 2  # each gets an attempt, even if the first one takes all the patience
-        client = HttpConnection(AsyncioRuntime(failed), http, addresses, credentials, patience=0.1)
+        addresses = [node.url] * 2  # each gets an attempt, even if the first one takes all the timeout
+        client = HttpConnection(AsyncioRuntime(failed), http, addresses, credentials, timeout=0.1)
         with pytest.raises(OutcomeUnknown):
             await with_key(client)
         assert len(node.got) > 1
@@ -305,7 +305,7 @@ async def test_an_expired_token_leaves_the_outcome_of_an_earlier_attempt_unknown
 
 
 async def test_a_read_without_an_answer_is_unavailable(nodes) -> None:
-    client = await nodes(FakeNode("a", "breaks"), patience=0.1)
+    client = await nodes(FakeNode("a", "breaks"), timeout=0.1)
     with pytest.raises(Unavailable):
         await read(client)
 
@@ -362,7 +362,7 @@ async def test_closing_during_a_change_leaves_its_outcome_unknown(nodes) -> None
 async def test_an_unanswered_deposit_names_its_reference_and_time(nodes) -> None:
     node = FakeNode("a", (200, {"pairs": [], "accounts": "spot", "decimals": {"ETH": 8}, "halted": False}), "breaks")
     await nodes(node)
-    async with AsyncClient(node.url, patience=0) as client:
+    async with AsyncClient(node.url, timeout=0) as client:
         with pytest.raises(
             OutcomeUnknown, match=r"executed\. Repeat it only with the reference \w{32} and the time \d+$"
         ):

@@ -148,7 +148,7 @@ async def test_a_mailbox_keeps_the_number_of_an_unknown_event(nodes, later) -> N
 
 
 async def test_an_unreadable_answer_fails_its_call_and_the_client_continues(nodes, later) -> None:
-    client = nodes.client(patience=10 * SECONDS)
+    client = nodes.client(timeout=10 * SECONDS)
     await client.place("ask", PAIR, 1, 300)
     damages = (
         lambda answer: [*answer[:4], [[EventKind.ACCEPTED, 0]]],  # an event lacks fields
@@ -182,7 +182,7 @@ async def test_a_feed_ends_at_an_unreadable_event_and_repeats_none_before_it(nod
         await client.place("ask", PAIR, 1, 300)
     first, second = (await client.place("bid", PAIR, 2, 300)).fills
     later.change_event = lambda raw: raw[:4] if raw[-1] == second.trade_id else raw
-    feed = client.open_feed(FeedKind.FILLS, start=first.sequence, patience=0.05)
+    feed = client.open_feed(FeedKind.FILLS, start=first.sequence, timeout=0.05)
     assert (await anext(feed)).sequence == first.sequence
     with pytest.raises(SubscriptionRejected, match=NAMES_BOTH):
         await anext(feed)

@@ -109,7 +109,7 @@ async def test_a_waiting_read_fails_without_a_leader(tmp_path, monkeypatch):
         reading = asyncio.create_task(session.read(attached, 2))
         for name in NAMES[1:]:
             await nodes.stop(name)
-        monkeypatch.setattr(mailboxes, "PATIENCE_SECONDS", 0.05)
+        monkeypatch.setattr(mailboxes, "TIMEOUT_SECONDS", 0.05)
         session._check_contact(-1)
         with pytest.raises(Unavailable, match="not_online"):
             await reading

@@ -194,7 +194,7 @@ async def test_an_unavailable_node_answers_503_with_the_reason(site, http):
 
 
 async def test_a_rejection_has_the_message_of_the_node(site, http):
-    feed: Feed = Feed(site.runtime, WebSocketFeedSource(http, [site.url]), FeedKind.BOOK, pair="XRP/USDC", patience=0)
+    feed: Feed = Feed(site.runtime, WebSocketFeedSource(http, [site.url]), FeedKind.BOOK, pair="XRP/USDC", timeout=0)
     with pytest.raises(SubscriptionRejected, match="this group has no pair XRP/USDC"):
         await take(feed, 1)
     stranger: Feed = Feed(

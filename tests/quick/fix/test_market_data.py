@@ -84,7 +84,7 @@ async def venue(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
     async with (
         Nodes(tmp_path) as nodes,
         Relay(int(nodes.urls["ada"].rpartition(":")[2])) as relay,
-        AsyncClient(f"http://127.0.0.1:{relay.port}", patience=SECONDS) as client,
+        AsyncClient(f"http://127.0.0.1:{relay.port}", timeout=SECONDS) as client,
     ):
         market = MarketData(AsyncioRuntime(failures.append), client)
         yield Venue(nodes, relay, market)

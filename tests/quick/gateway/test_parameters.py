@@ -20,7 +20,7 @@ from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams
 from orderbook.addons.binance.time_units import in_microseconds
 from orderbook.addons.binance.websocket_api import ApiConnection
-from orderbook.addons.gateway.access import PATIENCE_SECONDS
+from orderbook.addons.gateway.access import TIMEOUT_SECONDS
 from orderbook.addons.gateway.keys import Keys
 from orderbook.book import Command, CommandResult, FindOrder
 from orderbook.book.messages.constants import RESERVED_MS
@@ -106,7 +106,7 @@ async def test_a_replayed_order_has_the_same_client_order_id_in_every_spelling(a
     *replays, next_order = (call.args[0].order.client_order_id for call in api.execute.await_args_list)
     assert replays == [replays[0]] * 4
     assert next_order != replays[0]
-    assert MAX_AHEAD_MS + MAX_WINDOW_MS + PATIENCE_SECONDS * 1000 < RESERVED_MS
+    assert MAX_AHEAD_MS + MAX_WINDOW_MS + TIMEOUT_SECONDS * 1000 < RESERVED_MS
 
 
 async def test_a_signed_term_cannot_be_hidden_in_the_value_before_it(api: Api) -> None:

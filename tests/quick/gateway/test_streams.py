@@ -157,7 +157,7 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
     feed = MagicMock(live=True, buffered=0, token=ResumeToken(bytes(16), (1, 0)))
     feed.__aenter__.return_value, feed.__anext__ = feed, AsyncMock(side_effect=asyncio.Event().wait)
     runtime = Mock(monotonic=clock, wall_ms=lambda: int(clock() * 1000))
-    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, patience=0.2, strangers=Mock(turn=AsyncMock()))
+    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, timeout=0.2, strangers=Mock(turn=AsyncMock()))
     venue.client = Mock(return_value=AsyncMock(open_feed=Mock(return_value=feed)))
     status = venue.client().request.return_value = {"index": 0}
     market = Market(venue)
@@ -180,7 +180,7 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
         assert (await dispatcher.answer(ticker, request)).result.status == 503
         assert not sent.is_set()
 
-        feed.live, venue.client().request.side_effect, venue.patience = True, None, 30
+        feed.live, venue.client().request.side_effect, venue.timeout = True, None, 30
         feed.token = ResumeToken(bytes(16), (2, 0))
         assert (await dispatcher.answer(ticker, request)).result[0]["symbol"] == "ETHUSDC"
         for job in jobs:

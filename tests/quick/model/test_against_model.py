@@ -10,7 +10,7 @@ from orderbook import book
 from orderbook.book import DefinePair, Order, OrderType, PairSpec, PlaceOrder, Side, TimeInForce
 from raftgroup.roles import Role
 from support.book.comparison import Comparison
-from support.book.laws import EVENT_NAMES
+from support.book.event_invariants import EVENT_NAMES
 from support.book.model.state import MAX_INTEGER
 from support.book.streams import HARD_STATES, MAGNITUDES, run_streams
 from support.paths import ROOT

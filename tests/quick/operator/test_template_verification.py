@@ -22,7 +22,7 @@ from support.operator.observed_groups import (
     pod,
 )
 
-PATIENCE = converged().resource.spec.progress_deadline.seconds
+TIMEOUT = converged().resource.spec.progress_deadline.seconds
 
 
 def proven(hash: str) -> Change:
@@ -72,9 +72,9 @@ def test_a_proven_template_is_not_verified_again() -> None:
 
 def test_the_verification_ends_at_the_deadline() -> None:
     newest = max(found.created for found in converged().pods)
-    at_the_end = rolled(pod(0, ready=False), observation(now=newest + PATIENCE))
+    at_the_end = rolled(pod(0, ready=False), observation(now=newest + TIMEOUT))
     assert template.is_being_verified(at_the_end)
-    assert not template.is_being_verified(changed(at_the_end, observation(now=newest + PATIENCE + 1)))
+    assert not template.is_being_verified(changed(at_the_end, observation(now=newest + TIMEOUT + 1)))
 
 
 def test_the_only_pod_may_be_missing_until_the_deadline() -> None:
@@ -85,8 +85,8 @@ def test_the_only_pod_may_be_missing_until_the_deadline() -> None:
     )
     status = gone.resource.status.model_copy(update={"conditions": (ready,)})
     noted = replace(gone, resource=gone.resource.model_copy(update={"status": status}))
-    assert template.is_being_verified(replace(noted, now=1_000_000 + PATIENCE))
-    assert not template.is_being_verified(replace(noted, now=1_000_001 + PATIENCE))
+    assert template.is_being_verified(replace(noted, now=1_000_000 + TIMEOUT))
+    assert not template.is_being_verified(replace(noted, now=1_000_001 + TIMEOUT))
 
 
 def test_a_group_without_a_stateful_set_is_not_verified() -> None:
@@ -108,40 +108,40 @@ NOW = converged().now + 1_000_000
     ("is_late", "changes"),
     [
         pytest.param(False, [], id="all are up"),
-        pytest.param(True, [pod(2, created=NOW - PATIENCE - 1, ready=False)], id="it never got ready"),
-        pytest.param(False, [pod(2, created=NOW - PATIENCE + 1, ready=False)], id="it has time left"),
+        pytest.param(True, [pod(2, created=NOW - TIMEOUT - 1, ready=False)], id="it never got ready"),
+        pytest.param(False, [pod(2, created=NOW - TIMEOUT + 1, ready=False)], id="it has time left"),
         pytest.param(
             False,
-            [pod(2, created=NOW - PATIENCE - 1, ready=False, ready_changed=NOW - 2)],
+            [pod(2, created=NOW - TIMEOUT - 1, ready=False, ready_changed=NOW - 2)],
             id="it was ready until a moment ago",
         ),
         pytest.param(
             True,
-            [pod(2, created=NOW - 3 * PATIENCE, ready=False, ready_changed=NOW - PATIENCE - 1)],
+            [pod(2, created=NOW - 3 * TIMEOUT, ready=False, ready_changed=NOW - TIMEOUT - 1)],
             id="it was ready once, long ago",
         ),
         pytest.param(
             False,
-            [pod(2, created=NOW - PATIENCE - 1), member(2, caught_up=False)],
+            [pod(2, created=NOW - TIMEOUT - 1), member(2, caught_up=False)],
             id="it is ready, and a new leader doesn't know yet that it has caught up",
         ),
         pytest.param(
             True,
-            [pod(2, created=NOW - PATIENCE - 1, ready=False, ready_changed=NOW - 2, restarts=template.CRASHES)],
+            [pod(2, created=NOW - TIMEOUT - 1, ready=False, ready_changed=NOW - 2, restarts=template.CRASHES)],
             id="it gets ready and crashes, again and again",
         ),
         pytest.param(
             False,
-            [pod(2, created=NOW - 9 * PATIENCE, ready=False, ready_changed=NOW - 2, restarts=template.CRASHES)],
+            [pod(2, created=NOW - 9 * TIMEOUT, ready=False, ready_changed=NOW - 2, restarts=template.CRASHES)],
             id="its machine restarted occasionally",
         ),
         pytest.param(False, [pod(2, created=NOW - 10), down(1)], id="an earlier pod is down now"),
         pytest.param(
-            False, [no_leader, pod(2, created=NOW - PATIENCE - 1, ready=False)], id="running, without a leader"
+            False, [no_leader, pod(2, created=NOW - TIMEOUT - 1, ready=False)], id="running, without a leader"
         ),
         pytest.param(
             True,
-            [no_leader, pod(2, created=NOW - PATIENCE - 1, ready=False, running=False)],
+            [no_leader, pod(2, created=NOW - TIMEOUT - 1, ready=False, running=False)],
             id="not running, without a leader",
         ),
     ],

@@ -186,14 +186,14 @@ async def test_the_json_stream_accepts_linked_orders_timers_and_client_order_ids
     assert (placed["order_id"], placed["stop_order_id"]) == (4, placed["events"][0]["order_id"])
 
 
-async def test_laws_that_hold_are_not_checked_by_the_node_itself(venue: Venue, monkeypatch) -> None:
+async def test_invariants_that_hold_are_not_checked_by_the_node_itself(venue: Venue, monkeypatch) -> None:
     checks = []
-    monkeypatch.setattr("orderbook.book.reads.queries.broken_laws", checks.append)
-    assert (await venue.call("root", "GET laws"))["violations"] == []
+    monkeypatch.setattr("orderbook.book.reads.queries.broken_invariants", checks.append)
+    assert (await venue.call("root", "GET invariants"))["violations"] == []
     assert checks == []
 
 
-async def test_the_children_for_laws_and_for_a_snapshot_do_not_run_together(venue: Venue, monkeypatch) -> None:
+async def test_the_children_for_invariants_and_for_a_snapshot_do_not_run_together(venue: Venue, monkeypatch) -> None:
     runtime, steps = venue.group.setup.runtime, []
     fork = runtime.fork
 
@@ -204,26 +204,26 @@ async def test_the_children_for_laws_and_for_a_snapshot_do_not_run_together(venu
         fork(job, lambda error: (steps.append("ended"), done(error)))
 
     monkeypatch.setattr(runtime, "fork", observed_fork)
-    await venue.call("root", "GET laws")
+    await venue.call("root", "GET invariants")
     await until(lambda: len(steps) == 4, "both children")
     assert steps == ["began", "ended", "began", "ended"]
 
 
-async def test_a_check_of_the_laws_that_waits_for_an_index_does_not_delay_others(venue: Venue) -> None:
+async def test_a_check_of_the_invariants_that_waits_for_an_index_does_not_delay_others(venue: Venue) -> None:
     index = venue.group.state.index + 5
-    waiting = asyncio.create_task(venue.call("olga", f"GET laws?consistency=weak&min_index={index}"))
+    waiting = asyncio.create_task(venue.call("olga", f"GET invariants?consistency=weak&min_index={index}"))
     await until(lambda: venue.group._conditions._waiting, "the wait for the index")
-    await venue.call("root", "GET laws")
+    await venue.call("root", "GET invariants")
     assert venue.group.state.index < index
     while venue.group.state.index < index:
         await venue.call("alice", "POST orders", ASK, 201)
     assert (await waiting)["index"] >= index
 
 
-async def test_status_fails_if_a_law_is_broken(venue: Venue) -> None:
+async def test_status_fails_if_an_invariant_is_broken(venue: Venue) -> None:
     async def status(name: str) -> tuple[int, str]:
         options = ("--node", venue.http.client.make_url(""), "--token", MINTER.token(ROLES[name], name))
-        result = await asyncio.to_thread(run, "status", "--patience", SECONDS, *options)
+        result = await asyncio.to_thread(run, "status", "--timeout", SECONDS, *options)
         return result.exit_code, result.stdout.splitlines()[-1].split(": ")[1]
 
     assert await status("root") == (0, "all hold")
@@ -272,7 +272,7 @@ async def test_a_move_must_fit_into_a_command(venue: Venue) -> None:
 
 
 async def test_a_group_without_accounts_says_so(http: CheckedClient) -> None:
-    for name in ("balances", "withdrawals", "transfer?reference=r", "assets", "laws"):
+    for name in ("balances", "withdrawals", "transfer?reference=r", "assets", "invariants"):
         assert (await http.call("GET", f"/v1/{name}", expect=404)).error["code"] == "no_accounts"
     assert (await http.call("GET", "/v1/pairs")).document["accounts"] == "none"
 

@@ -95,7 +95,7 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         for name in ("account", "traders", "open_orders"):
             await http.call("GET", f"/v1/{name}")
         await http.call("POST", "/v1/revoke", {"name": "bob"})
-        for name in ("orders", "finished_orders", "balances", "withdrawals", "assets", "laws", "pairs"):
+        for name in ("orders", "finished_orders", "balances", "withdrawals", "assets", "invariants", "pairs"):
             await http.call("GET", f"/v1/{name}")
     finally:
         await http.close()

@@ -28,7 +28,7 @@ ROUTES = {
     """,
     "trader wallet auditor": "GET withdrawals, GET account",
     "wallet auditor": "GET transfer, GET assets",
-    "auditor": "GET laws, GET traders, GET open_orders, GET history/audit, GET history/report",
+    "auditor": "GET invariants, GET traders, GET open_orders, GET history/audit, GET history/report",
     "trader": """
         POST orders, DELETE orders, PATCH orders/{id}, DELETE orders/{id}, PATCH client_order, DELETE client_order,
         POST oco_orders, POST cancel_all_after,

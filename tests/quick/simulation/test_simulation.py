@@ -15,7 +15,7 @@ from support.simulation.small_worlds import run
 
 
 @pytest.mark.parametrize("seed", range(20))  # slow/simulation/test_seeds.py continues
-def test_every_law_holds_and_every_answer_is_correct(seed):
+def test_every_invariant_holds_and_every_answer_is_correct(seed):
     run(seed)
 
 
@@ -67,7 +67,7 @@ def test_a_failure_is_minimised_to_the_faults_that_it_needs(monkeypatch, capsys)
     monkeypatch.setattr(Leader, "_count_commit", lambda self: self._state.log.commit_to(self._state.log.last_index))
     assert runner.minimise(4) == 1
     printed = capsys.readouterr().out
-    assert printed.startswith("LawBroken: ")
+    assert printed.startswith("InvariantBroken: ")
     assert printed.endswith(f"0 faults are enough; again: {runner.repeat_command(4)} --faults none\n")
 
 

@@ -6,7 +6,7 @@ from time import thread_time
 import pytest
 
 from orderbook.book import (
-    BrokenLaws,
+    BrokenInvariants,
     CancelAll,
     Deposit,
     PairSpec,
@@ -49,7 +49,7 @@ class Venue:
             entries += 1
         print(f"\n{name}: {entries} entries; the longest, including the setup, took {self.longest * 1000:.1f} ms")
         assert not any(self.machine.statistics().rejected)
-        assert self.machine.query(BrokenLaws()) == []
+        assert self.machine.query(BrokenInvariants()) == []
         return self.machine.statistics()
 
     def _entry(self, call, *arguments):

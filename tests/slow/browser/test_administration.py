@@ -58,7 +58,7 @@ async def venue(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Venue
         await group.start({**STABLE_LEADER, **settings, "ORDERBOOK_TOKEN": minter.token("auditor", "history")})
         async with aiohttp.ClientSession() as http:
             credentials = ClientCredentials(minter.token("admin", "root"))
-            api = ApiClient(runtime, http, group.addresses(), credentials, patience=SECONDS)
+            api = ApiClient(runtime, http, group.addresses(), credentials, timeout=SECONDS)
             await api.define_pair({"pair": PAIR, "tick": TICK, "lot": LOT, "taker_fee": 1000})
             names = [MARKUP, "alice", "bob", *(f"t{number:02}" for number in range(50))]
             await asyncio.gather(*(api.deposit(name, "USDC", 5000 * UNIT) for name in names))

@@ -28,7 +28,7 @@ LOW_TARGETS = """["button", "input:not([type=radio], [type=checkbox])", "select"
     .flatMap((selector) => [...document.querySelectorAll(selector)])
     .filter((node) => node.checkVisibility() && node.closest("#book") === null && node.offsetHeight < 40)
     .map((node) => node.outerHTML)"""
-LOSE_PATIENCE = "() => { const now = Date.now; Date.now = () => now() + 12_000; }"
+PASS_TIMEOUT = "() => { const now = Date.now; Date.now = () => now() + 12_000; }"
 FOCUSED = "document.activeElement.closest('section, dialog')?.className + ' ' + document.activeElement.tagName"
 
 
@@ -354,7 +354,7 @@ async def test_an_order_that_never_arrived_is_not_placed_late(browser: Browser, 
         await is_live(page)
         relay.block()
         await enter(page, "buy", "30", "1")
-        await page.evaluate(LOSE_PATIENCE)
+        await page.evaluate(PASS_TIMEOUT)
         await has_text(page, "#entry-outcome", "no answer. It may have been placed.")
         relay.flow()
         await has_text(
@@ -371,7 +371,7 @@ async def test_an_order_whose_answer_was_lost_is_placed_once(browser: Browser, e
         await is_live(page)
         answers = await _without_answers(page, arrives=True)
         await enter(page, "buy", "30", "1")
-        await page.evaluate(LOSE_PATIENCE)
+        await page.evaluate(PASS_TIMEOUT)
         await has_text(page, "#entry-outcome", "no answer. It may have been placed.")
         answers.set()
         await has_text(page, "#entry-outcome", "1.000 open")
@@ -385,7 +385,7 @@ async def test_a_cancellation_is_repeated_until_it_arrives(browser: Browser, exc
         await is_live(page)
         answers = await _without_answers(page, arrives=False)
         await cancel_button(page, "29.90").click()
-        await page.evaluate(LOSE_PATIENCE)
+        await page.evaluate(PASS_TIMEOUT)
         await was_notified(page, "no answer. It may have been cancelled.")
         assert await exchange.open_orders(pair) == [2990]
         answers.set()

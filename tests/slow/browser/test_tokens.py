@@ -39,7 +39,7 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
         [url] = group.addresses()
         async with aiohttp.ClientSession() as http, chromium() as browser, shown(browser, f"{url}/#{PAIR}") as page:
             maker = ClientCredentials(minter.token("trader", "maker"))
-            api = ApiClient(runtime, http, [url], maker, patience=SECONDS)
+            api = ApiClient(runtime, http, [url], maker, timeout=SECONDS)
             await api.place({"pair": PAIR, "side": "ask", "price": 30, "quantity": 4})
 
             await has_text(page, "#state", "This group requires a token")
@@ -74,7 +74,7 @@ async def test_the_page_follows_the_permissions_of_the_token(tmp_path: Path) -> 
 
             await load(page)
             await has_text(page, "#entry-who", "You act as alice.")
-            root = ApiClient(runtime, http, [url], ClientCredentials(minter.token("admin", "root")), patience=SECONDS)
+            root = ApiClient(runtime, http, [url], ClientCredentials(minter.token("admin", "root")), timeout=SECONDS)
             await root.call(
                 "POST", "/v1/suspend", body={"trader": "alice", "reason": "<b>x</b>", "freeze_withdrawals": True}
             )

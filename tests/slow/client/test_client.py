@@ -24,7 +24,7 @@ def venue(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Client]:
         stack = AsyncExitStack()
         group = runner.run(stack.enter_async_context(local(tmp_path_factory.mktemp("group"), "--accounts", "spot")))
         try:
-            with Client(group.nodes, patience=SECONDS) as client:
+            with Client(group.nodes, timeout=SECONDS) as client:
                 yield client
         finally:
             runner.run(stack.aclose())
@@ -44,7 +44,7 @@ async def test_the_market_maker_trades_in_a_backtest_and_on_a_group(
     assert int(re.fullmatch(report, await python(example))[1]) > 20
     async with sandbox(tmp_path, "--nodes", 1) as group:
         monkeypatch.setenv("ORDERBOOK_NODES", group.nodes)
-        with Client(patience=SECONDS) as client:
+        with Client(timeout=SECONDS) as client:
             assert re.fullmatch(report, await python(example, "--live", "--seconds", 2))
             assert len(client.past_orders(trader="maker")) > 0
             assert client.orders(trader="maker") == []

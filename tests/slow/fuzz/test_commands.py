@@ -1,4 +1,4 @@
-"""No command raises in ``apply`` or breaks a law, whatever value is in any of its fields.
+"""No command raises in ``apply`` or breaks an invariant, whatever value is in any of its fields.
 
 Each field of each command gets each of the ``VALUES``. Then the book trades and cancels, because a value that was
 accepted can do its harm later.
@@ -17,8 +17,8 @@ import pytest
 from orderbook import book
 from orderbook.book import Order, OrderBook, OrderType, PairSpec, PlaceOrder, Side, TimeInForce
 from orderbook.book.messages.raw_events import to_json
+from support.book.event_invariants import Audit
 from support.book.invariants import check_structure
-from support.book.laws import Audit
 from support.book.market import PAIR, Context, restored
 
 VALUES = (

@@ -198,7 +198,7 @@ async def test_the_writer_is_killed_between_two_requests(server: str, requests: 
             await group.kill(writer)
             killed.set()
             others = [node.endpoints().clients for node in group.nodes if node is not writer]
-            await archived(ApiClient(it.running.runtime, it.running.http, others, patience=SECONDS))
+            await archived(ApiClient(it.running.runtime, it.running.http, others, timeout=SECONDS))
             await group.start_node(writer)
 
         async def kills() -> None:
@@ -276,7 +276,7 @@ async def other_nodes(first: Running, root: Path, size: int, variables: dict[str
     group = LocalGroup(first.runtime, root, size)
     try:
         await group.start(FAST | variables)
-        yield first._replace(group=group, api=ApiClient(first.runtime, first.http, group.addresses(), patience=SECONDS))
+        yield first._replace(group=group, api=ApiClient(first.runtime, first.http, group.addresses(), timeout=SECONDS))
     finally:
         await end_group(group)
 

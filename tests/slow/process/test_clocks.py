@@ -29,7 +29,7 @@ async def resting(running: Running, trader: str) -> list[int]:
 
 async def test_a_suspended_group_keeps_the_sessions_of_live_clients(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, pairs=[PAIR]) as running:
-        client = AsyncClient(running.nodes, patience=SECONDS, cancel_on_disconnect=True, session_timeout_ms=SESSION_MS)
+        client = AsyncClient(running.nodes, timeout=SECONDS, cancel_on_disconnect=True, session_timeout_ms=SESSION_MS)
         await client.place("bid", PAIR, 1, 100, id=1, trader="alice")
         processes = [node.process for node in running.group.nodes if node.process is not None]
         for process in processes:
@@ -56,7 +56,7 @@ async def test_sessions_and_expiry_work_after_the_clocks_were_ahead(tmp_path: Pa
 
 
 async def a_session_ends(running: Running) -> None:
-    client = AsyncClient(running.nodes, patience=SECONDS, cancel_on_disconnect=True, session_timeout_ms=5_000)
+    client = AsyncClient(running.nodes, timeout=SECONDS, cancel_on_disconnect=True, session_timeout_ms=5_000)
     await client.place("bid", PAIR, 1, 100, id=2, trader="bob")
     await client._remote._batches._stream.close()  # disconnect without closing the session
     await until_no_orders(running, "bob")

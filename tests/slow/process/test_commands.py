@@ -185,9 +185,9 @@ async def test_an_idempotency_key_returns_the_first_answer_after_the_order_is_go
             await shell(*words[:-2], code=1)
 
 
-async def test_watch_reports_the_loss_of_all_nodes_and_exits_after_its_patience(tmp_path: Path) -> None:
+async def test_watch_reports_the_loss_of_all_nodes_and_exits_after_its_timeout(tmp_path: Path) -> None:
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1, pairs=["A/B"]) as running:
-        options = ("--node", running.nodes, "--seconds", SECONDS, "--patience")
+        options = ("--node", running.nodes, "--seconds", SECONDS, "--timeout")
         patient = await start_command("watch", "A/B", "--json", *options, SECONDS)
         others = [await start_command("watch", "A/B", *more, *options, 5) for more in ((), ("--json",))]
         for watching, word in ((patient, b'"book"'), (others[0], b"best"), (others[1], b'"book"')):
@@ -244,7 +244,7 @@ async def test_administration_commands(tmp_path: Path) -> None:
                               and (end := node.endpoints())))  # fmt: skip
         assert (await recovery(survivor)).exit_code == 1  # there is a majority
         await running.group.kill(lost[1])
-        alone = await shell("place", "bid", "A/B", 1, 1, "--patience", 0, code=None)
+        alone = await shell("place", "bid", "A/B", 1, 1, "--timeout", 0, code=None)
         assert alone.exit_code in (3, 4), alone.output  # 4 if the survivor was still leader and appended it
         await shell("admin", "recover", "node-9", "--last-term", 1, "--last-index", 1, code=2)
         while (recovered := await recovery(survivor)).exit_code == 1:  # noqa: ASYNC110 - until the leader times out

@@ -44,11 +44,11 @@ async def half_of_the_sustainable_rate(root: Path) -> int:
         return sustainable_rate(await search(load.run)) // 2
 
 
-async def check_laws_regularly(venue: Venue) -> None:
+async def check_invariants_regularly(venue: Venue) -> None:
     while True:
         for node in venue.admin.nodes:
             await asyncio.sleep(PERIOD_SECONDS)
-            assert await venue.admin.check_laws(node, consistency="weak") == []
+            assert await venue.admin.check_invariants(node, consistency="weak") == []
 
 
 async def endure(root: Path, rate: int) -> list[Period]:
@@ -56,7 +56,7 @@ async def endure(root: Path, rate: int) -> list[Period]:
         load = Load(venue, PERIOD_SECONDS, show)
         await load.warm_up()
         async with asyncio.TaskGroup() as tasks:
-            checking = tasks.create_task(check_laws_regularly(venue))
+            checking = tasks.create_task(check_invariants_regularly(venue))
             periods = await load.run([rate] * (WARM_UP_PERIODS + round(MINUTES * 60 / PERIOD_SECONDS)))
             checking.cancel()
         assert await venue.has_equal_states()

@@ -55,7 +55,7 @@ class Venue:
     def __init__(self, group: LocalGroup, keys: Path, cleanup: AsyncExitStack) -> None:
         number = next(_numbers)
         self.pair, self.alice, self.bob = f"C{number}/USD", f"alice{number}", f"bob{number}"
-        self.admin = AsyncClient(group.addresses(), MINTER.token("admin", "admin"), ca=group.ca, patience=SECONDS)
+        self.admin = AsyncClient(group.addresses(), MINTER.token("admin", "admin"), ca=group.ca, timeout=SECONDS)
         self.failures: list[BaseException] = []
         self.keys, self.tls = keys, trusting(group.ca)
         tls = group.ca.with_name(local_tls.CERTIFICATE_FILE), group.ca.with_name(local_tls.KEY_FILE)

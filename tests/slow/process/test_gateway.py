@@ -448,7 +448,7 @@ async def test_a_stream_needs_an_allowed_address_and_ends_with_its_key(spot: Spo
 
 async def test_the_script_of_a_new_account_works_and_a_second_trader_cannot_get_it(spot: Spot, tmp_path: Path) -> None:
     (tmp_path / "traders.pem").write_text(MINTER.key.text())
-    admin = (f"--node={spot.nodes}", f"--token={MINTER.token('admin', 'admin')}", f"--patience={SECONDS}")
+    admin = (f"--node={spot.nodes}", f"--token={MINTER.token('admin', 'admin')}", f"--timeout={SECONDS}")
     options = (
         f"--keys={spot.keys}",
         f"--gateway-url={spot.gateway.server.url}",

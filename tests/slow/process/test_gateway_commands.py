@@ -45,7 +45,7 @@ async def test_local_prints_a_funded_key_that_sees_only_its_own_orders(tmp_path:
                 while "result" not in subscribed:  # fails while the machine stalls
                     await stream.send_json({"method": "SUBSCRIBE", "params": [listen_key]})
                     subscribed = await stream.receive_json()
-                api = ApiClient(AsyncioRuntime(print), http, [node], patience=120)
+                api = ApiClient(AsyncioRuntime(print), http, [node], timeout=120)
                 await api.deposit("bob", "ETH", 10**8)
                 ask = {"pair": "ETH/USDC", "side": "ask", "price": 100, "quantity": 10, "client_order_id": "other"}
                 id = (await api.place(ask | {"trader": "bob"}))["order_id"]

@@ -49,7 +49,7 @@ async def test_the_first_day_of_a_venue(reader: Reader) -> None:
 
 async def test_the_recipe_for_tls_and_tokens(reader: Reader) -> None:
     await reader.follow(read("docs/platform/security.md"))
-    with Client(f"https://{reader.node}", token_file="alice.token", patience=0) as client:
+    with Client(f"https://{reader.node}", token_file="alice.token", timeout=0) as client:
         with pytest.raises(Unreachable, match=r"not trusted .*check the settings ca and server_name"):
             client.pairs()
         assert client.trader == "alice"
@@ -61,7 +61,7 @@ async def test_order_types_and_their_exports(reader: Reader, tmp_path: Path, mon
         monkeypatch.setenv(name, value)
     for page in ("order-types.md", "backtest.md"):
         await reader.follow(read(f"docs/trading/{page}"))
-    async with AsyncClient(patience=SECONDS) as client, asyncio.timeout(SECONDS):
+    async with AsyncClient(timeout=SECONDS) as client, asyncio.timeout(SECONDS):
         await client.suspend("bob", cancel=True)
         index = (await client.reinstate("bob")).index
         while (await client.status()).archive.index < index:  # noqa: ASYNC110 - the node must be polled

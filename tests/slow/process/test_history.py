@@ -42,7 +42,7 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
         variables = {"ORDERBOOK_DATABASE": url, "ORDERBOOK_ARCHIVE__INTERVAL": "1", **archiving_to(archive, tmp_path)}
         await group.start({**ENVIRONMENT, **variables})
         http = await stack.enter_async_context(group.http_session())
-        api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
+        api = ApiClient(runtime, http, group.addresses(), timeout=SECONDS)
         await group.start_service("second", SECOND_WRITER)
         traders = await group.start_service("population", ["population", "--traders", "30", "--rate", "20"])
         await until(lambda: "30 traders" in traders.log_file.read_text(), "the traders have started")
@@ -67,7 +67,7 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
             candles = (await HistoryClient(api).candles(PAIR, interval, start_ms=0, limit=1000))["candles"]
             check_candles(candles, interval, fills)
             assert sum(candle["trades"] for candle in candles) == len(fills) > 1000
-        connection = "--node", api.address, "--ca", group.ca, "--patience", SECONDS
+        connection = "--node", api.address, "--ca", group.ca, "--timeout", SECONDS
         listed = await command("fills", "--json", "--limit", 10_000, *connection)
         assert [fill["trade_id"] for fill in json.loads(listed.out)["fills"]] == [*range(1, len(fills) + 1)][-10_000:]
         assert len((await command("trades", PAIR, "--limit", 3, *connection)).out.splitlines()) == 1 + 3

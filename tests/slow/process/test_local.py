@@ -46,7 +46,7 @@ async def test_the_group_restarts_with_its_data(tmp_path: Path) -> None:
 async def test_the_sandbox_trades_as_printed_and_continues_after_a_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with sandbox(tmp_path, "--nodes", 1) as group, AsyncClient(group.nodes, patience=SECONDS) as client:
+    async with sandbox(tmp_path, "--nodes", 1) as group, AsyncClient(group.nodes, timeout=SECONDS) as client:
         [python] = re.findall(r"Python +(.*)", group.printed)
         bought = await finish(await start_command("-c", python, program=[sys.executable]))
         assert "0.500 filled" in bought.out, bought.err
@@ -69,7 +69,7 @@ async def test_the_sandbox_trades_as_printed_and_continues_after_a_restart(
     assert group.ended.code == 0 and "exited" not in group.ended.err
     assert "{" not in (tmp_path / "history.log").read_text(), "services also write plain logs"
     monkeypatch.setenv("ORDERBOOK_HOST", "192.0.2.1")  # a node that used this setting could not listen
-    async with sandbox(tmp_path, "--nodes", 1) as group, AsyncClient(group.nodes, patience=SECONDS) as client:
+    async with sandbox(tmp_path, "--nodes", 1) as group, AsyncClient(group.nodes, timeout=SECONDS) as client:
         assert await client.balances(trader="alice") == balances
         assert (await client.candles("ETH/USDC", "1m"))[:1400] == past
         report = await client.report()

@@ -78,8 +78,8 @@ class Secured:
     def credentials(self, role: str = "trader", subject: str = "alice") -> ClientCredentials:
         return ClientCredentials(self.minter.token(role, subject), ca=self.trust)
 
-    def api(self, http: aiohttp.ClientSession, role: str = "admin", patience: float = SECONDS) -> ApiClient:
-        return ApiClient(self.runtime, http, self.group.addresses(), self.credentials(role, role), patience=patience)
+    def api(self, http: aiohttp.ClientSession, role: str = "admin", timeout: float = SECONDS) -> ApiClient:
+        return ApiClient(self.runtime, http, self.group.addresses(), self.credentials(role, role), timeout=timeout)
 
     async def loaded(self, http: aiohttp.ClientSession, key: str, file: str) -> None:
         """Wait until every node reports that it has loaded this file."""
@@ -129,7 +129,7 @@ async def test_orders_are_accepted_and_roles_are_enforced(tmp_path: Path) -> Non
 
 async def test_all_credentials_are_rotated_under_load(tmp_path: Path) -> None:
     async with secured(tmp_path) as (made, http):
-        client = AsyncClient(made.group.addresses(), token_file=made.token, ca=made.trust, patience=SECONDS)
+        client = AsyncClient(made.group.addresses(), token_file=made.token, ca=made.trust, timeout=SECONDS)
         await client.cancel_all()  # connects
         ended = asyncio.Event()
 

@@ -46,7 +46,7 @@ async def test_a_run_fails_without_pairs_and_without_funds(tmp_path: Path) -> No
     async with asyncio.timeout(SECONDS), running_group(tmp_path, size=1) as running:
         ended = await command("load-test", "--seconds", 1, "--node", running.nodes)
         assert ended.code == 2 and "pairs --define" in ended.err
-        async with AsyncClient(running.nodes, patience=SECONDS) as client:
+        async with AsyncClient(running.nodes, timeout=SECONDS) as client:
             await client.execute(EnableAccounts())
             await client.define_pair("ETH/USDC", tick="0.01", lot="0.001")
             await client.deposit("tester", 1000, "ETH")

@@ -68,7 +68,7 @@ async def test_one_trace_covers_an_order_from_the_client_to_the_fill(
             edge = next(node for node in running.group.nodes if node.name != leader)
             address = running.group.addresses()[running.group.nodes.index(edge)]
             program = TracedProgram()
-            client = AsyncClient(address, tracer=program.tracer, patience=SECONDS)
+            client = AsyncClient(address, tracer=program.tracer, timeout=SECONDS)
             fills = await client.fills()
             await client.place("ask", PAIR, 5, 100, id=1, trader="alice")
             with program.provider.get_tracer("program").start_as_current_span("trade") as trade:

@@ -62,7 +62,7 @@ async def test_all_disks_are_lost(server: str, tmp_path: Path) -> None:
             assert "\ndeposit " in repeated and ("\npay " in repeated or "\nvoid " in repeated)
             async with market.load(new, market.pay_in, market.trade, market.withdraw):
                 await market.more_payouts(5)
-            await market.check_laws(new.client)
+            await market.check_invariants(new.client)
 
 
 async def test_a_standby_is_promoted_beside_a_living_group(server: str, tmp_path: Path) -> None:
@@ -91,5 +91,5 @@ async def test_a_standby_is_promoted_beside_a_living_group(server: str, tmp_path
                         return (await old.client.status()).demotion is not None
 
                     await until(is_demoted)
-            await market.check_laws(new.client)
+            await market.check_invariants(new.client)
             assert in_new.reference in market.payouts() and in_old.reference not in market.payouts()

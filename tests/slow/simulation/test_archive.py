@@ -1,4 +1,4 @@
-"""Worlds with an archive keep their laws, and the simulator finds the bugs that are planted in the archive."""
+"""Worlds with an archive keep their invariants, and the simulator finds the bugs that are planted in the archive."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from support.simulation.schedule import COPY_SEEDS
 from support.simulation.small_worlds import a_follower, run, small_world, when
 
 
-def test_all_laws_hold_beside_a_copy():
+def test_all_invariants_hold_beside_a_copy():
     seen = Counter()
     for seed in COPY_SEEDS[:20]:
         report = run(seed)

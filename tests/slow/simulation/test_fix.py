@@ -1,4 +1,4 @@
-"""FIX sessions keep their laws, and the simulator finds the bugs that are planted in them."""
+"""FIX sessions keep their invariants, and the simulator finds the bugs that are planted in them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from orderbook.book.messages import constants as c
 from orderbook.book.state.mailboxes import Mailbox, MailboxTable
 from raftgroup.state_machine import ApplyContext
 from support.simulation.fix.world import FIX_SEEDS, FixWorld
-from support.simulation.laws import LawBroken
+from support.simulation.invariants import InvariantBroken
 from support.simulation.small_worlds import run
 from support.simulation.world import NotHealed
 
@@ -24,7 +24,7 @@ HUNTED_SEEDS = 50
 
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("end", [10, pytest.param(200, marks=pytest.mark.long)])
-def test_every_law_holds_through_resends_resets_drops_and_recoveries(end: int) -> None:
+def test_every_invariant_holds_through_resends_resets_drops_and_recoveries(end: int) -> None:
     counts = sum((run(seed).counts for seed in FIX_SEEDS[2:end]), Counter())
     reached = ("resent", "garbled", "dropped", "resets", "resets after a Logout", "mailbox_in_use")
     assert [what for what in (*reached, "reset_required", "not_attached") if not counts[what]] == []
@@ -80,7 +80,7 @@ def test_the_simulator_finds(bug, monkeypatch: Patch) -> None:
     for seed in FIX_SEEDS[BUGS[bug] :][:HUNTED_SEEDS]:
         try:
             FixWorld(seed).run()
-        except (LawBroken, NotHealed) as error:  # a client waits in vain for a lost report
+        except (InvariantBroken, NotHealed) as error:  # a client waits in vain for a lost report
             print(f"found with seed {seed}: {error!r:.200}")
             monkeypatch.undo()
             run(seed)  # the failure must be caused by the bug

@@ -12,7 +12,7 @@ from raftgroup.archive import source, takeover
 from raftgroup.archive.ownership import Ownership
 from raftgroup.archive.reader import Archive
 from raftgroup.groups.member import GroupMember
-from support.simulation.laws import LawBroken
+from support.simulation.invariants import InvariantBroken
 from support.simulation.money.world import MONEY_SEEDS, MoneyWorld
 from support.simulation.small_worlds import run
 
@@ -79,7 +79,7 @@ def test_the_simulator_finds(bug, monkeypatch: Patch) -> None:
     for seed in MONEY_SEEDS[BUGS[bug] :][:HUNTED_SEEDS]:
         try:
             MoneyWorld(seed).run()
-        except LawBroken as error:
+        except InvariantBroken as error:
             print(f"found with seed {seed}: {error!r:.200}")
             monkeypatch.undo()
             run(seed)  # the failure must be caused by the bug

@@ -6,5 +6,5 @@ from support.simulation.small_worlds import run
 
 
 @pytest.mark.parametrize("seed", range(20, 200))
-def test_every_law_holds_and_every_answer_is_correct(seed):
+def test_every_invariant_holds_and_every_answer_is_correct(seed):
     run(seed)

@@ -8,7 +8,7 @@ import pytest
 from orderbook.book import RejectReason
 from orderbook.book.messages import commands as all_commands
 from raftgroup.sessions.envelope import EntryType
-from support.book.laws import EVENT_NAMES
+from support.book.event_invariants import EVENT_NAMES
 from support.simulation.client import Status, WriteMode
 from support.simulation.machine import ACCOUNTS, BOOK
 from support.simulation.schedule import Fault

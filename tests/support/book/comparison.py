@@ -14,8 +14,8 @@ from typing import Any
 from orderbook import book
 from orderbook.book import Command, EventKind, OrderBook, typed
 from raftgroup.state_machine import RawEvent
+from support.book.event_invariants import Audit, name_of
 from support.book.invariants import check_structure
-from support.book.laws import Audit, name_of
 from support.book.market import Context, all_rows, restored
 from support.book.market_data import MarketData
 from support.book.model.machine import Model

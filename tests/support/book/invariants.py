@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from orderbook.book import BrokenLaws, EventKind, OrderBook, OrderStatus, Pairs, Side, TopOfBook, typed
+from orderbook.book import BrokenInvariants, EventKind, OrderBook, OrderStatus, Pairs, Side, TopOfBook, typed
 from orderbook.book.messages.constants import (
     BALANCE_BYTES,
     DETAILS_BYTES,
@@ -46,7 +46,7 @@ def check_structure(machine: OrderBook) -> None:
     _check_size(book)
     _check_finished(book, index)
     _check_mailboxes(book)
-    assert machine.query(BrokenLaws()) == []
+    assert machine.query(BrokenInvariants()) == []
 
 
 def _check_mailboxes(book: Any) -> None:

@@ -42,7 +42,7 @@ async def take(to: Path, seconds: float, scheme: str) -> None:
     with tempfile.TemporaryDirectory() as root:
         async with sandbox(Path(root)) as running, aiohttp.ClientSession() as http, chromium() as browser:
             url = running.nodes.partition(",")[0]
-            api = ApiClient(AsyncioRuntime(raise_it), http, [url], patience=SECONDS)
+            api = ApiClient(AsyncioRuntime(raise_it), http, [url], timeout=SECONDS)
             await asyncio.sleep(seconds)
             await place_own_orders(api)
             for path, options in ((to, {}), (to.with_stem(f"{to.stem}-phone"), PHONE)):

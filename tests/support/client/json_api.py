@@ -64,9 +64,9 @@ class ApiClient(HttpConnection):
         body = {"reference": key, "time_ms": now_ms, "trader": trader, "asset": asset, "amount": str(amount)}
         return await self.call("POST", path, body=body, key=key)
 
-    async def laws(self, address: str | None = None, **reading: Any) -> Document:
-        """Check the laws of accounts on the node at ``address``, or on any."""
-        return await self.call("GET", "/v1/laws", query=reading, address=address)
+    async def invariants(self, address: str | None = None, **reading: Any) -> Document:
+        """Check the invariants of accounts on the node at ``address``, or on any."""
+        return await self.call("GET", "/v1/invariants", query=reading, address=address)
 
     # --- market data --------------------------------------------------------------------------------------------------
 
@@ -132,7 +132,7 @@ class ApiClient(HttpConnection):
     async def recover(self, address: str, name: str, id: str, last_term: int, last_index: int) -> Document:
         """Recover a group that has lost its majority, from the single member at ``address``."""
         body = {"name": name, "id": id, "last_term": last_term, "last_index": last_index}
-        timeout = max(self._attempt_timeout, self.patience)  # it can't be retried, so the one attempt gets all the time
+        timeout = max(self._attempt_timeout, self.timeout)  # it can't be retried, so the one attempt gets all the time
         return await self.call("POST", "/v1/recovery", body=body, address=address, attempt_timeout=timeout)
 
     async def promote(self, source_index: int | None = None) -> Document:

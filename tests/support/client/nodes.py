@@ -85,7 +85,7 @@ class Nodes:
 
     def client(self, *names: str, **options: Any) -> AsyncClient:
         self._clients.append(
-            AsyncClient([self.urls[name] for name in names or NAMES], **{"patience": SECONDS} | options)
+            AsyncClient([self.urls[name] for name in names or NAMES], **{"timeout": SECONDS} | options)
         )
         return self._clients[-1]
 

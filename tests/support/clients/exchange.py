@@ -102,7 +102,7 @@ class Exchange:
         for number in range(gateways):
             port = self.group.reserve_port()
             options = [f"--keys={self.root}/keys.jsonl", f"--port={port}", "--probe-port=0", "--orders=1000000"]
-            command = ["gateway", "spot-api", *options, "--request-weight=1000000", f"--patience={SECONDS}"]
+            command = ["gateway", "spot-api", *options, "--request-weight=1000000", f"--timeout={SECONDS}"]
             self._gateways.append((await self.group.start_service(f"gateway-{number}", command), port))
         for gateway, port in self._gateways:
             while not await _lists_symbols(http, port):
@@ -188,7 +188,7 @@ class Exchange:
 
         await program.until(is_killed)
         await self._more_orders(program, orders)
-        assert (await self.api.laws())["violations"] == []
+        assert (await self.api.invariants())["violations"] == []
 
     async def _more_orders(self, program: Program, more: int) -> None:
         wanted = len(await self.orders()) + more
@@ -252,7 +252,7 @@ async def running_exchange(root: Path, nodes: int = 3, gateways: int = 2) -> Asy
         await group.start({"ORDERBOOK_KEY": os.urandom(16).hex()})
         with TemporaryDirectory() as short:  # the path of a Unix socket has at most 107 bytes
             async with group.http_session() as http:
-                api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
+                api = ApiClient(runtime, http, group.addresses(), timeout=SECONDS)
                 exchange = Exchange(root, group, api, f"{short}/gateways")
                 try:
                     await exchange.start(http, gateways)

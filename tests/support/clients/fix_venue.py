@@ -232,7 +232,7 @@ async def fix_venue(root: Path, engine: str) -> AsyncIterator[FixVenue]:
         cleanup.push_async_callback(end_group, group)
         await group.start(ENVIRONMENT)
         token = Access((), key, None).token("admin", "admin")
-        admin = await cleanup.enter_async_context(AsyncClient(group.addresses(), token, ca=group.ca, patience=SECONDS))
+        admin = await cleanup.enter_async_context(AsyncClient(group.addresses(), token, ca=group.ca, timeout=SECONDS))
         options = _gateway_options(root, gateway_key, group.ca)
         gateways = [Gateway(group, f"gateway-{number}", options) for number in range(2)]
         for gateway in gateways:

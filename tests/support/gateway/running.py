@@ -39,14 +39,14 @@ class Spot:
         self.pair, self.symbol = f"{self.base}/USD", f"{self.base}USD"
         self.traders = {name: f"{name}-{self.base}" for name in ("alice", "bob")}
         admin = ClientCredentials(MINTER.token("admin", "admin"))
-        self.admin = ApiClient(self.runtime, http, group.addresses(), admin, patience=SECONDS)
+        self.admin = ApiClient(self.runtime, http, group.addresses(), admin, timeout=SECONDS)
         self.keys = root / "keys.jsonl"
         entries = [key_entry(trader, name) for name, trader in self.traders.items()]
         entries += [key_entry(self.traders["alice"], right, right) for right in ("read", "trade")]
         self.keys.write_bytes(b"".join(entries) + key_entry(self.traders["alice"], "ed25519", private_key=PRIVATE_KEY))
         (root / "signing.pem").write_text(GATEWAY_KEY.text())
         self._settings = service.Settings(
-            group.addresses(), self.keys, signing_key=root / "signing.pem", patience=SECONDS
+            group.addresses(), self.keys, signing_key=root / "signing.pem", timeout=SECONDS
         )
         self._cleanup = cleanup
 

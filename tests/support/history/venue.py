@@ -69,7 +69,7 @@ class Venue(Members):
         parts = self.runtime, group, self.feeds[name], MINTER.access()
         self.http = await CheckedClient.open(client_application(*parts, archiver=self.archiver, history=link))
         self._stack.push_async_callback(self.http.close)
-        self.api = ApiClient(self.runtime, *self.connection("admin"), patience=SECONDS, attempt_timeout=SECONDS)
+        self.api = ApiClient(self.runtime, *self.connection("admin"), timeout=SECONDS, attempt_timeout=SECONDS)
         self.history = HistoryClient(self.api)
 
     async def move(self, bucket: FaultyBucket) -> None:

@@ -94,7 +94,7 @@ async def _run_scenario(
     others: list[Target],
 ) -> None:
     """Generate load, snapshots, a failover and rejections."""
-    api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
+    api = ApiClient(runtime, http, group.addresses(), timeout=SECONDS)
     soaking = await start_command("load-test", "--rate", 200, "--node", ",".join(group.addresses()), "--ca", group.ca)
     watching = await start_command("watch", PAIRS[0], "--node", ",".join(group.addresses()), "--ca", group.ca)
     try:

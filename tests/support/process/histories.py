@@ -22,7 +22,7 @@ from support.process.processes import SECONDS, Running
 
 PAIR = "ETH/USDC"
 DEPTH = 1000
-PATIENCE = 4.0  # seconds until a client gives up a call
+TIMEOUT = 4.0  # seconds until a client gives up a call
 PAUSE = 0.05
 
 SIDES = {1: "bid", 2: "ask"}
@@ -43,7 +43,7 @@ class RecordingClient:
         addresses = running.group.addresses()
         first = number % len(addresses)
         addresses = addresses[first:] + addresses[:first]
-        self._api = ApiClient(running.runtime, running.http, addresses, attempt_timeout=1.5, patience=PATIENCE)
+        self._api = ApiClient(running.runtime, running.http, addresses, attempt_timeout=1.5, timeout=TIMEOUT)
         self._random = Random(number)
         self._next_id = number * 1_000_000
         self._history = history

@@ -135,7 +135,7 @@ async def running_group(
     async with aiohttp.ClientSession() as http:
         try:
             await group.start(environment)
-            api = ApiClient(runtime, http, group.addresses(), patience=SECONDS)
+            api = ApiClient(runtime, http, group.addresses(), timeout=SECONDS)
             running = Running(group, runtime, http, api)
             await running.settled()
             yield running
@@ -172,7 +172,7 @@ async def under_load(running: Running, job: Callable[[], Awaitable[None]], rate:
         ledger.answered(BATCH, answer.log_index, answer.first_ordinal, answer.events)
         answered.set()
 
-    async with AsyncClient(running.nodes, patience=SECONDS) as client:
+    async with AsyncClient(running.nodes, timeout=SECONDS) as client:
         await define_pairs(client)
         reader = EventReader(client, ledger)
         await reader.ready()

@@ -143,7 +143,7 @@ async def relayed_group(root: Path, pairs: Iterable[str] = ()) -> AsyncIterator[
     async with aiohttp.ClientSession() as http:
         try:
             await group.start(ENVIRONMENT)
-            running = Running(group, runtime, http, ApiClient(runtime, http, group.addresses(), patience=SECONDS))
+            running = Running(group, runtime, http, ApiClient(runtime, http, group.addresses(), timeout=SECONDS))
             await running.settled()
             yield running, group.relays
         except BaseException:

@@ -64,7 +64,7 @@ DEPTH = 1000
 RECENT_ORDERS = 6  # a client cancels and amends only this many of its latest orders
 ATTEMPT_SECONDS = 1.5
 CONNECT_SECONDS = 2.0
-PATIENCE_SECONDS = 60.0
+TIMEOUT_SECONDS = 60.0
 SHORT_TIMEOUTS_SECONDS = (0.005, 0.02, 0.1, 0.3)  # every third client uses these to cause unknown outcomes
 PATIENT_CALLS = 20  # calls with the normal timeout after an unknown outcome
 MAX_UNKNOWN_OUTCOMES = 5  # after this many, a client stops using short timeouts
@@ -99,13 +99,11 @@ class World:
         http: aiohttp.ClientSession,
         first: int,
         attempt: float = ATTEMPT_SECONDS,
-        patience: float = PATIENCE_SECONDS,
+        timeout: float = TIMEOUT_SECONDS,
     ) -> HttpConnection:
         """Create an API client that starts with the address at position ``first``, modulo the number of addresses."""
         addresses = self.addresses_from(first)
-        return HttpConnection(
-            self.runtime, http, addresses, self.credentials, attempt_timeout=attempt, patience=patience
-        )
+        return HttpConnection(self.runtime, http, addresses, self.credentials, attempt_timeout=attempt, timeout=timeout)
 
     def addresses_from(self, first: int) -> list[str]:
         first %= len(self.addresses)
@@ -134,7 +132,7 @@ class Consumer:
             world.runtime,
             WebSocketFeedSource(http, world.addresses_from(number), world.credentials),
             FeedKind.EVENTS,
-            patience=LAST_SECONDS,
+            timeout=LAST_SECONDS,
         )
         self._world = world
 
@@ -194,10 +192,10 @@ class Client:
             except TimeoutError:
                 continue
 
-    async def execute(self, rows: list[Any], patience: float) -> tuple[int, list[Any]]:
+    async def execute(self, rows: list[Any], timeout: float) -> tuple[int, list[Any]]:
         """Execute the commands, and return their log index and events.
 
-        Raises Unavailable or OutcomeUnknown after ``patience`` seconds.
+        Raises Unavailable or OutcomeUnknown after ``timeout`` seconds.
         """
         raise NotImplementedError
 
@@ -217,17 +215,17 @@ class Client:
         order = (self._next_id, pair, side, price, quantity, self._name, 1, time_in_force, None, post_only, None)
         return [(PLACE, *order)]
 
-    def _patience(self) -> float:
+    def _timeout(self) -> float:
         """Return the timeout of the next write, in seconds."""
         if self._given_up >= MAX_UNKNOWN_OUTCOMES or self._done < self._patient_until:
-            return PATIENCE_SECONDS
+            return TIMEOUT_SECONDS
         return self._random.choice(SHORT_TIMEOUTS_SECONDS)
 
     async def _write(self, pair: str, rows: list[Any]) -> None:
         invoked = self._world.runtime.monotonic()
         index, events = 0, []
         try:
-            index, events = await self.execute(rows, self._patience())
+            index, events = await self.execute(rows, self._timeout())
             outcome = "answered"
         except Unavailable:
             outcome = "unavailable"
@@ -272,9 +270,9 @@ class Client:
 class HttpClient(Client):
     """Sends one command per request, with an idempotency key."""
 
-    async def execute(self, rows: list[Any], patience: float) -> tuple[int, list[Any]]:
+    async def execute(self, rows: list[Any], timeout: float) -> tuple[int, list[Any]]:
         ((kind, id, *fields),), key = rows, secrets.token_hex(16)
-        api = self._world.api(self._http, self._number, min(patience, ATTEMPT_SECONDS), patience)
+        api = self._world.api(self._http, self._number, min(timeout, ATTEMPT_SECONDS), timeout)
         try:
             if kind == PLACE:
                 pair, side, price, quantity, trader, _, time_in_force, _, post_only, _ = fields
@@ -307,7 +305,7 @@ class SessionTrader(Client):
             rows += super()._draw(pair)
         return rows
 
-    async def execute(self, rows: list[Any], patience: float) -> tuple[int, list[Any]]:
+    async def execute(self, rows: list[Any], timeout: float) -> tuple[int, list[Any]]:
         answered: asyncio.Future[BatchAnswer] = asyncio.get_running_loop().create_future()
 
         def done(answer: BatchAnswer | None, error: GroupError | None) -> None:
@@ -320,7 +318,7 @@ class SessionTrader(Client):
 
         self._session.submit(len(rows), pack(rows), done)
         try:
-            async with asyncio.timeout(patience):
+            async with asyncio.timeout(timeout):
                 index, first, events = astuple(await answered)
         except TimeoutError:
             raise OutcomeUnknown("timed out") from None
@@ -339,7 +337,7 @@ async def record(first_id: int, pairs: list[str]) -> None:
         reading = [asyncio.create_task(consumer.read()) for consumer in consumers]
         clients = [await _client(world, number, first_id, pairs) for number in range(CLIENTS)]
         await asyncio.gather(*(client.run() for client in clients))
-        last = world.api(await world.http(one_call=True), 0, patience=LAST_SECONDS)
+        last = world.api(await world.http(one_call=True), 0, timeout=LAST_SECONDS)
         index = (await last.call("GET", f"/v1/book/{pairs[0]}"))["index"]
         async with asyncio.timeout(LAST_SECONDS):
             await asyncio.gather(*(consumer.reached(index) for consumer in consumers))

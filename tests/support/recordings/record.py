@@ -60,7 +60,7 @@ async def running(directory: Path, variables: dict[str, str]) -> AsyncIterator[A
     group = LocalGroup(AsyncioRuntime(failures.append), directory, 1, options, history=True)
     try:
         await group.start(variables | {"ORDERBOOK_KEY": "key-of-the-recordings"})
-        async with AsyncClient(group.addresses(), patience=60) as client:
+        async with AsyncClient(group.addresses(), timeout=60) as client:
             yield client
     finally:
         await group.stop()

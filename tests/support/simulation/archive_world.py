@@ -1,6 +1,6 @@
 """Worlds in which the group writes an archive to a faulty store, and a copy for inspection starts from it.
 
-Their seeds are ``ARCHIVE_SEEDS``. They have the faults and laws of all worlds, and these laws:
+Their seeds are ``ARCHIVE_SEEDS``. They have the faults and invariants of all worlds, and these invariants:
 
 - A restore at N has the state that the group had at N. A restore at a time has the last entry that is not later.
 - All members write the same bytes under the name of a log object.
@@ -28,7 +28,7 @@ from raftgroup.groups.state.archive_state import Position
 from raftgroup.groups.state.replicated import ReplicatedState
 from support.faults.bucket import FaultyBucket
 from support.simulation.fix.world import FIX_SEEDS, FixWorld
-from support.simulation.laws import LawBroken
+from support.simulation.invariants import InvariantBroken
 from support.simulation.machine import Observe
 from support.simulation.money.world import MONEY_SEEDS, MoneyWorld
 from support.simulation.schedule import Fault, draw_schedule
@@ -100,8 +100,8 @@ class ArchiveWorld(World):
 
     def check_state(self, who: str, incarnation: bytes, index: int, state_hash: int) -> None:
         """Check that the group had this hash at this index."""
-        if state_hash != (known := self.laws.hash_at(incarnation, index)):
-            raise LawBroken(f"{who} has the state hash {state_hash:x} at {index}; the group had {known:x}")
+        if state_hash != (known := self.invariants.hash_at(incarnation, index)):
+            raise InvariantBroken(f"{who} has the state hash {state_hash:x} at {index}; the group had {known:x}")
 
     def _change_the_store(self) -> None:
         bucket, random = self.bucket, self._archive_random
@@ -124,7 +124,7 @@ class ArchiveWorld(World):
         self.scheduler.note("store", f"create {name}")
         self.checked["objects written twice"] += name in self._created
         if self._created.setdefault(name, data) != data and LogName.parse(name) is not None:
-            raise LawBroken(f"two members write different bytes as {name}")
+            raise InvariantBroken(f"two members write different bytes as {name}")
 
     def _after_event(self, host: Host) -> None:
         super()._after_event(host)
@@ -136,7 +136,7 @@ class ArchiveWorld(World):
             self._archiving[node.name] = node.group
             Archiver(node.group, self.bucket, self.key, self.archive_options)
         if node.replica and (name := node.replica.state.archive.position.name) and name not in self._created:
-            raise LawBroken(f"the position of {node.name} is {name}, which was never created")
+            raise InvariantBroken(f"the position of {node.name} is {name}, which was never created")
 
     def _final_requests(self) -> None:
         super()._final_requests()
@@ -161,8 +161,8 @@ class ArchiveWorld(World):
 
     async def _check_archive(self, archive: Archive, position: Position) -> None:
         catalog = await archive.catalog()
-        if catalog.incarnation != self.laws.incarnation.hex():
-            raise LawBroken(f"incarnation {catalog.incarnation} owns the archive, but isn't that of the group")
+        if catalog.incarnation != self.invariants.incarnation.hex():
+            raise InvariantBroken(f"incarnation {catalog.incarnation} owns the archive, but isn't that of the group")
         catalog.chain_of(position.index)
         self._check_gaps(catalog, position)
         machine = self.shape.workload.machine(2)
@@ -172,9 +172,12 @@ class ArchiveWorld(World):
                 replay = Replay(self._runtime, archive, machine)
                 await replay.restore(catalog, Target(index))
                 state = replay.state
-                self.check_state("a restore", self.laws.incarnation, index, state.state_hash)
-                if state.index != index or self.laws.observed(index) not in (None, state.machine.query(Observe())):
-                    raise LawBroken(f"a restore at {index} differs from what readers saw there")
+                self.check_state("a restore", self.invariants.incarnation, index, state.state_hash)
+                if state.index != index or self.invariants.observed(index) not in (
+                    None,
+                    state.machine.query(Observe()),
+                ):
+                    raise InvariantBroken(f"a restore at {index} differs from what readers saw there")
                 await self._check_time(archive, catalog, state.now_ms)
                 self.checked["restores"] += 1
 
@@ -186,15 +189,15 @@ class ArchiveWorld(World):
                 gap for gap in gaps if not self._was_created(gap.first)
             ]  # a late writer can repeat what has expired
         if gaps and (position.last_gap is None or position.last_gap.last < gaps[-1].first):
-            raise LawBroken(f"the archive has {gaps}, but the group has recorded {position.last_gap}")
+            raise InvariantBroken(f"the archive has {gaps}, but the group has recorded {position.last_gap}")
         if gaps and self.only_the_store_fails:
-            raise LawBroken(f"the archive has {gaps}, although the members could keep all entries")
+            raise InvariantBroken(f"the archive has {gaps}, although the members could keep all entries")
 
     def _was_created(self, index: int) -> bool:
         return any(log.first <= index <= log.last for log in filter(None, map(LogName.parse, self._created)))
 
     async def _check_time(self, archive: Archive, catalog: Catalog, time_ms: int) -> None:
-        times = {index: each.now_ms for index, each in sorted(self.laws.answers.items()) if index <= catalog.end}
+        times = {index: each.now_ms for index, each in sorted(self.invariants.answers.items()) if index <= catalog.end}
         if not time_ms or list(times.values()) != sorted(times.values()):
             return  # unit tests cover a log time that was set back
         try:
@@ -205,4 +208,4 @@ class ArchiveWorld(World):
             raise
         wanted = min((index - 1 for index, now_ms in times.items() if now_ms > time_ms), default=catalog.end)
         if found != wanted and not (found > wanted and catalog.gaps):  # ``Replay.restore`` rejects the latter
-            raise LawBroken(f"the last entry until {time_ms} is {wanted}, but a restore selects {found}")
+            raise InvariantBroken(f"the last entry until {time_ms} is {wanted}, but a restore selects {found}")

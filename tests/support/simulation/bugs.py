@@ -269,7 +269,7 @@ def keep_the_holds_of_a_closed_session(patch: Patch) -> None:
 
 
 def credit_fees_to_the_wrong_account(patch: Patch) -> None:
-    """All sums stay right, so the book's own check of its laws cannot find this."""
+    """All sums stay right, so the book's own check of its invariants cannot find this."""
     apply = OrderBook.apply
 
     def apply_and_divert(self: OrderBook, *batch: Any) -> Any:

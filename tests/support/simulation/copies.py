@@ -1,8 +1,9 @@
 """A copy of a member's disk starts on another machine, beside the original.
 
 Both processes have the same name and member id. The real code of ``raftgroup.network`` decides between them, on
-simulated sockets. All laws of ``laws`` and ``history`` apply: in particular, a member id votes once in a term, and
-acknowledged commands survive. This module adds three laws. The first two don't apply just after a process was paused.
+simulated sockets. The checks of ``invariants`` and ``history`` apply: in particular, a member id votes once in a
+term, and acknowledged commands survive. This module adds three invariants. The first two don't apply just after a
+process was paused.
 
 - A member doesn't replace its connection to a running process by one to the other process.
 - A process doesn't open its channels while the other one has a stable connection to some member.
@@ -22,7 +23,7 @@ from typing import TYPE_CHECKING
 from raftgroup.groups.replica.replica import Phase, Replica
 from raftgroup.raft import Outgoing
 from raftgroup.raft.messages import AppendReply, HeartbeatReply, Vote, VoteReply
-from support.simulation.laws import LawBroken
+from support.simulation.invariants import InvariantBroken
 from support.simulation.node import End, Node
 from support.simulation.sockets import SimulatedPeers, SocketNetwork
 
@@ -38,7 +39,7 @@ class OutsideGuarantee(Exception):
 
 
 class Copies:
-    """Starts and stops the copy, and checks its laws. All copies in a world are of the same member."""
+    """Starts and stops the copy, and checks its invariants. All copies in a world are of the same member."""
 
     def __init__(self, world: World, network: SocketNetwork) -> None:
         self.original: Node | None = None
@@ -50,7 +51,7 @@ class Copies:
         self._owners: list[SimulatedPeers] = []
         self._votes: dict[tuple[int, int], Node] = {}  # by member id and term: the machine that sent the vote
         self._sent: dict[tuple[int, Node], tuple[int, tuple[int, int]]] = {}  # by id and machine: term, end of the log
-        world.laws.is_delivered = self._is_delivered
+        world.invariants.is_delivered = self._is_delivered
 
     def start(self, node: Node, random: Random) -> None:
         """Copy the disk of ``node``, or of the member that was copied before, and start a process on the copy."""
@@ -62,7 +63,7 @@ class Copies:
         self.copy.member_name = original.name
         self.copy.disk = original.disk.copy()
         world.nodes[self.copy.name] = self.copy
-        world.laws.copied = {original.name, self.copy.name}
+        world.invariants.copied = {original.name, self.copy.name}
         world.happened["a copy started"] += 1
         self.copy.boot()
 
@@ -76,7 +77,7 @@ class Copies:
     # --- admission ----------------------------------------------------------------------------------------------------
 
     def after_event(self) -> None:
-        """Check the two laws of admission. Raises LawBroken."""
+        """Check the two invariants of admission. Raises InvariantBroken."""
         now = self._world.scheduler.now
         running = [peers for peers in self._network.processes.values() if peers.runtime.alive]
         if any(peers.runtime.paused for peers in running):
@@ -104,14 +105,14 @@ class Copies:
 
     def _fail_unless_paused(self, problem: str) -> None:
         if self._world.scheduler.now - self._last_pause > AFTER_A_PAUSE:
-            raise LawBroken(problem)
+            raise InvariantBroken(problem)
 
     # --- votes and acknowledgements -----------------------------------------------------------------------------------
 
     def _is_delivered(self, machine: str, replica: Replica, outgoing: Outgoing) -> bool:
         """Return whether the receiver accepts messages of this process. Raises OutsideGuarantee."""
         world, processes = self._world, self._network.processes
-        if machine not in world.laws.copied:
+        if machine not in world.invariants.copied:
             self._record(world.nodes[machine], replica, outgoing)
             return True
         receiver = world.nodes.get(replica.transport.name_of(outgoing.to) or "")
@@ -146,7 +147,9 @@ def _check_follower(machine: str, follower: Replica, leader: Replica) -> None:
     raft = follower.node
     for progress in leader.node.progress():
         if progress.id == raft.id and leader.node.term == raft.term and progress.match > raft.last_index:
-            raise LawBroken(f"{machine} follows with a log up to {raft.last_index}; {progress.match} was acknowledged")
+            raise InvariantBroken(
+                f"{machine} follows with a log up to {raft.last_index}; {progress.match} was acknowledged"
+            )
 
 
 def _is_vote(message: object) -> bool:

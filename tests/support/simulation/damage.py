@@ -4,8 +4,8 @@ In the log, only bytes that are provably durable are damaged: those before the l
 Later damage looks like a torn write and is outside the guarantees. In snapshots, any byte may be damaged, also in
 partly received ones.
 
-The member restarts after the damage. If it rejects its directory, it is replaced. Otherwise the laws check that its
-entries are unchanged and that it has all that it acknowledged.
+The member restarts after the damage. If it rejects its directory, it is replaced. Otherwise the invariants check that
+its entries are unchanged and that it has all that it acknowledged.
 """
 
 from __future__ import annotations

@@ -17,14 +17,14 @@ import msgpack
 from raftgroup.sessions.state import Outcome
 from support.linearizability.real_time import Timed, contradiction
 from support.simulation.client import Client, Read, Status, Write, WriteMode
-from support.simulation.laws import LawBroken, Laws
+from support.simulation.invariants import InvariantBroken, Invariants
 from support.simulation.machine import RecordingMachine, Run
 
 if TYPE_CHECKING:
     from support.simulation.world import World
 
 
-class HistoryBroken(LawBroken):
+class HistoryBroken(InvariantBroken):
     """A client received a wrong answer."""
 
 
@@ -37,23 +37,23 @@ def check_histories(world: World) -> None:
     runs: dict[bytes, list[Run]] = {}
     for run in machine.runs:
         runs.setdefault(run.digest, []).append(run)
-    recovered_at, kept = world.laws.recovered_at, world.laws.kept
+    recovered_at, kept = world.invariants.recovered_at, world.invariants.kept
     for client in world.clients:
         for write in client.writes:
             if write.mode is WriteMode.REUSED_KEY and recovered_at:
                 continue  # the recovery may have discarded the reused key
             if write.invoked <= recovered_at and (write.status is not Status.ANSWERED or write.index > kept):
                 continue
-            _check_write(write, runs.get(write.digest, []), world.laws)
+            _check_write(write, runs.get(write.digest, []), world.invariants)
         _check_session_order(client, runs)
         for read in client.reads:
             if read.index >= 0 and not (read.invoked <= recovered_at and read.index > kept):
-                _check_read(read, world.laws)
+                _check_read(read, world.invariants)
     for began, ended in ((-1.0, recovered_at), (recovered_at, math.inf)):
         _check_real_time(world.clients, began, ended)
 
 
-def _check_write(write: Write, runs: list[Run], laws: Laws) -> None:
+def _check_write(write: Write, runs: list[Run], invariants: Invariants) -> None:
     if len(runs) > 1:
         raise HistoryBroken(f"{write} was executed {len(runs)} times: {runs}")
     if write.status is Status.OPEN:
@@ -70,10 +70,10 @@ def _check_write(write: Write, runs: list[Run], laws: Laws) -> None:
             raise HistoryBroken(f"{write} was answered, and is in no log")
         if runs[0].index != write.index:
             raise HistoryBroken(f"{write} was executed at {runs[0].index}")
-        ran = laws.results[write.index][write.digest]
+        ran = invariants.results[write.index][write.digest]
         if not _equal(write.events, ran.events[ran.start :]):
             raise HistoryBroken(f"{write} has an answer that differs from its result: {ran}")
-        published = laws.answers[write.index].events[write.ordinal : write.ordinal + len(write.events)]
+        published = invariants.answers[write.index].events[write.ordinal : write.ordinal + len(write.events)]
         if not _equal(write.events, published):
             raise HistoryBroken(f"{write} names a sequence at which the entry has {published}")
 
@@ -96,12 +96,12 @@ def _check_session_order(client: Client, runs: dict[bytes, list[Run]]) -> None:
             last[run.session] = (run.position, write.number)
 
 
-def _check_read(read: Read, laws: Laws) -> None:
+def _check_read(read: Read, invariants: Invariants) -> None:
     if read.index < read.min_index:
         raise HistoryBroken(f"{read} asked for {read.min_index} at least")
-    if read.index > laws.last_committed:
-        raise HistoryBroken(f"{read} saw uncommitted state; the commit index is {laws.last_committed}")
-    expected = laws.observed(read.index)
+    if read.index > invariants.last_committed:
+        raise HistoryBroken(f"{read} saw uncommitted state; the commit index is {invariants.last_committed}")
+    expected = invariants.observed(read.index)
     if expected is not None and not _equal(read.value, expected):
         raise HistoryBroken(f"{read} differs from the state at its index: {expected}")
 

@@ -114,7 +114,7 @@ class Membership:
         return (
             replica is not None
             and replica.node.id == member.id
-            and replica.node.stable_index >= self._world.laws.last_committed
+            and replica.node.stable_index >= self._world.invariants.last_committed
         )
 
     # --- the operator -------------------------------------------------------------------------------------------------

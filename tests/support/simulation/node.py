@@ -18,7 +18,7 @@ from raftgroup.storage import DiskFull, Identity, StorageError, StoreOptions
 from support.faults.disk import FaultyDisk, SimulatedCrash
 from support.faults.network import FaultyNetwork
 from support.simulation.frontend import Frontend
-from support.simulation.laws import Laws, WatchedReplica
+from support.simulation.invariants import Invariants, WatchedReplica
 from support.simulation.machine import Workload
 from support.simulation.runtime import Clock, Durations, SimulatedRuntime
 from support.simulation.scheduler import Scheduler
@@ -51,7 +51,7 @@ class Environment(NamedTuple):
     """What the machines of a world share."""
 
     scheduler: Scheduler
-    laws: Laws
+    invariants: Invariants
     peers: FaultyNetwork
     clients: FaultyNetwork
     workload: Workload
@@ -253,8 +253,8 @@ class Node:
         if replica is None or self.runtime is None:
             return
         if self.watched is None or self.watched.replica is not replica:
-            self.watched = self.environment.laws.begin(self.name, replica)
-        self.environment.laws.check(self.watched)
+            self.watched = self.environment.invariants.begin(self.name, replica)
+        self.environment.invariants.check(self.watched)
         if self.trap is not None and self.trap(replica):
             self.trap = None
             after = self._random.random() * self.environment.disk_seconds[1]

@@ -15,7 +15,7 @@ from orderbook.server.feeds.publisher import FeedOptions, Feeds
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state.replicated import Applied
 from raftgroup.runtime import Conditions
-from support.simulation.laws import LawBroken
+from support.simulation.invariants import InvariantBroken
 from support.simulation.node import Node
 from support.simulation.runtime import SimulatedRuntime
 from support.streams.local_feeds import LocalFeedSource
@@ -42,7 +42,7 @@ class Observer:
 
     async def _read(self) -> None:
         ahead = self.random.choice((3, 1000))
-        feed = self.feed = Feed(self.runtime, self._source, FeedKind.EVENTS, start=(0, 0), patience=3.0, ahead=ahead)
+        feed = self.feed = Feed(self.runtime, self._source, FeedKind.EVENTS, start=(0, 0), timeout=3.0, ahead=ahead)
         await feed.when().subscribed()
         assert feed.token is not None
         self.histories.append((feed.token.incarnation, []))
@@ -108,7 +108,7 @@ class Consumers:
         key = (group.identity.incarnation, applied.log_index)
         events = [tuple(event) for event in applied.events]
         if self._applied.setdefault(key, events) != events:
-            raise LawBroken(f"two members have different events at {applied.log_index}")
+            raise InvariantBroken(f"two members have different events at {applied.log_index}")
 
     # --- final checks -------------------------------------------------------------------------------------------------
 
@@ -122,7 +122,7 @@ class Consumers:
         return all(observer.caught_up(incarnation, (last, 0)) for observer in self.observers)
 
     def check(self) -> int:
-        """Check all observers, and return the total number of received events. Raises LawBroken."""
+        """Check all observers, and return the total number of received events. Raises InvariantBroken."""
         seen = 0
         for observer in self.observers:
             for incarnation, rows in observer.histories:
@@ -131,8 +131,8 @@ class Consumers:
 
     def _applied_in(self, incarnation: bytes) -> dict[int, list[tuple[Any, ...]]]:
         """Return the events of an incarnation by log index, including those that a recovery kept."""
-        laws = self._world.laws
-        kept = laws.kept if incarnation == laws.incarnation else 0
+        invariants = self._world.invariants
+        kept = invariants.kept if incarnation == invariants.incarnation else 0
         found: dict[int, list[tuple[Any, ...]]] = {}
         for (each, index), events in self._applied.items():
             if each == incarnation or index <= kept:
@@ -143,11 +143,11 @@ class Consumers:
         holes = [item for item in seen if isinstance(item, Gap)]
         rows = [item for item in seen if not isinstance(item, Gap)]
         if [row[0] for row in rows] != sorted({row[0] for row in rows}):
-            raise LawBroken("a consumer saw events out of order, or one twice")
+            raise InvariantBroken("a consumer saw events out of order, or one twice")
         applied = sorted(self._applied_in(incarnation).items())
         expected = [((index, ordinal), event) for index, events in applied for ordinal, event in enumerate(events)]
         expected = [row for row in expected if not any(hole.wanted <= row[0] < hole.first_available for hole in holes)]
         if expected[: len(rows)] != rows:
             wrong = next(place for place, row in enumerate(rows) if expected[place : place + 1] != [row])
-            raise LawBroken(f"a consumer saw {rows[wrong]}; {expected[wrong : wrong + 1]} came next")
+            raise InvariantBroken(f"a consumer saw {rows[wrong]}; {expected[wrong : wrong + 1]} came next")
         return len(rows)

@@ -1,6 +1,6 @@
 """A second group that starts from the archive while the first one still writes it, as a copy for inspection.
 
-Its nodes lose power at random times and within their disk operations, above all while they start the group. Laws:
+Its nodes lose power at random times and within their disk operations, above all while they start the group. Invariants:
 
 - The origin is a state that the first group had.
 - The nodes start one incarnation, and have the same state at each index of it.
@@ -23,7 +23,7 @@ from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state.replicated import Applied
 from support.faults.disk import FaultyDisk
 from support.faults.network import FaultyNetwork
-from support.simulation.laws import LawBroken
+from support.simulation.invariants import InvariantBroken
 from support.simulation.node import DIRECTORY, GROUP
 from support.simulation.runtime import SimulatedRuntime
 
@@ -73,17 +73,17 @@ class Successor:
         if group.identity.incarnation:
             self._incarnations.add(group.identity.incarnation)
             if len(self._incarnations) > 1:
-                raise LawBroken(f"{name} starts a second incarnation of the successor")
+                raise InvariantBroken(f"{name} starts a second incarnation of the successor")
 
     def applied(self, group: GroupMember, applied: Applied) -> None:
         state, name = group.state, group.identity.name
         if state is None or (origin := state.archive.origin) is None:
-            raise LawBroken(f"{name} applies {applied.log_index} without the restored state")
+            raise InvariantBroken(f"{name} applies {applied.log_index} without the restored state")
         self.world.check_state(f"the origin of {name}", origin.incarnation, origin.index, origin.state_hash)
         if state.sessions.by_id or state.archive.position.index or group.safe_index:
-            raise LawBroken(f"{name} has sessions or the archive of the first group at {state.index}")
+            raise InvariantBroken(f"{name} has sessions or the archive of the first group at {state.index}")
         if self._hashes.setdefault(state.index, state.state_hash) != state.state_hash:
-            raise LawBroken(f"the members of the successor differ at {state.index}")
+            raise InvariantBroken(f"the members of the successor differ at {state.index}")
 
 
 class SuccessorNode:
@@ -121,7 +121,9 @@ class SuccessorNode:
         """Stop gracefully, and start again later. A closed group must not use its directory."""
 
         def forbid(*operation: object) -> None:
-            self._successor.world._world_failed(LawBroken(f"{self.name} uses its directory after it has released it"))
+            self._successor.world._world_failed(
+                InvariantBroken(f"{self.name} uses its directory after it has released it")
+            )
 
         await self.group.close()
         self._disk.before = forbid

@@ -25,7 +25,7 @@ from support.simulation.bounds import small_bounds, with_small_bounds
 from support.simulation.client import Behaviour, Client
 from support.simulation.copies import Copies, OutsideGuarantee
 from support.simulation.history import check_histories
-from support.simulation.laws import LawBroken, Laws
+from support.simulation.invariants import InvariantBroken, Invariants
 from support.simulation.machine import ACCOUNTS, BOOK, PLAIN_BOOK, PLAIN_REGISTERS, REGISTERS, Workload
 from support.simulation.membership import Membership
 from support.simulation.node import Environment, Node
@@ -149,7 +149,7 @@ class World:
         self.scheduler.after_event = self._after_event
         self.options = self.shape.options
         self.incarnation = b""
-        self.laws = Laws(
+        self.invariants = Invariants(
             self.scheduler.note,
             lambda: self.scheduler.now,
             lambda name: self.nodes[name].version,
@@ -191,7 +191,7 @@ class World:
         shape = self.shape
         environment = Environment(
             self.scheduler,
-            self.laws,
+            self.invariants,
             self.peers,
             self.client_network,
             shape.workload,
@@ -235,7 +235,7 @@ class World:
     # --- the run ------------------------------------------------------------------------------------------------------
 
     def run(self) -> Report:
-        """Run the world. Raises LawBroken, NotHealed, or the unexpected error of a process."""
+        """Run the world. Raises InvariantBroken, NotHealed, or the unexpected error of a process."""
         try:
             with small_bounds() if self.shape.tight else nullcontext():
                 return self._run()
@@ -384,7 +384,7 @@ class World:
             return False
         if any(node.up and node not in members and not node.waits_to_be_added for node in self.nodes.values()):
             return False
-        # Keep-alives and marks go on, so slow members may never be at the same index. The laws compare their hashes.
+        # Keep-alives and marks go on, so slow members may never be at the same index. Their hashes are compared.
         applied = [node.replica.state.index for node in members if node.replica]
         self._index_to_reach = self._index_to_reach or max(applied)
         return min(applied) >= self._index_to_reach
@@ -434,7 +434,7 @@ class World:
                 self.consumers.after_event(node)
                 if self.copies is not None:
                     self.copies.after_event()
-            except LawBroken as problem:
+            except InvariantBroken as problem:
                 self._problem = problem
         elif host is self._runtime:  # a fault may have ended any node
             for node in self.nodes.values():
@@ -472,9 +472,9 @@ class World:
         leader = self.leader()
         counts["versions raised"] = int(leader is not None and _version_in_force(leader) > 1)
         counts["starts"] = sum(node.starts for node in self.nodes.values())
-        counts["terms"] = len(self.laws.leaders)
-        counts["entries"] = self.laws.last_committed
-        counts["configurations"] = len(self.laws.configurations)
+        counts["terms"] = len(self.invariants.leaders)
+        counts["entries"] = self.invariants.last_committed
+        counts["configurations"] = len(self.invariants.configurations)
         counts["frames"] = self.peers.frames
         return Report(
             self.seed,
@@ -485,8 +485,8 @@ class World:
             healed_after,
             counts,
             sum((client.commands for client in self.clients), Counter()),
-            self.laws.entries,
-            self.laws.events,
+            self.invariants.entries,
+            self.invariants.events,
         )
 
 

@@ -86,7 +86,7 @@ class Market:
         """Repeat each action against a site, also while it fails."""
 
         async def repeat(action: Action) -> None:
-            async with AsyncClient(site.addresses, self._sites.token, ca=self._sites.ca, patience=1) as client:
+            async with AsyncClient(site.addresses, self._sites.token, ca=self._sites.ca, timeout=1) as client:
                 for number in takewhile(lambda _: not ended.is_set(), count()):
                     with suppress(GroupError):
                         await action(client, number)
@@ -107,7 +107,7 @@ class Market:
             while await client.withdrawals():  # noqa: ASYNC110 - the group must be polled
                 await asyncio.sleep(0.1)
 
-    async def check_laws(self, client: AsyncClient) -> None:
+    async def check_invariants(self, client: AsyncClient) -> None:
         """Compare the group that owns the money with the bank."""
         await self.until_idle(client)
         for reference in self.payouts():
@@ -123,7 +123,7 @@ class Market:
                 expected.update({(trader, "ETH"): bought, (trader, "USDC"): -bought * fill.price})
         for (trader, asset), amount in expected.items():
             assert (await client.balances(trader=trader))[asset].total == amount, (trader, asset)
-        assert await client.check_laws() == []
+        assert await client.check_invariants() == []
         assert max(self.ids.values()) == 1
 
 

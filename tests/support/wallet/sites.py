@@ -27,7 +27,7 @@ class Site:
         self.group = LocalGroup(AsyncioRuntime(raise_it), sites.root / name, size, options, port)
         self.addresses = [f"https://127.0.0.1:{port + number}" for number in range(size)]
         self.url = f"{sites.store}/{name}"
-        self.client = AsyncClient(self.addresses, sites.token, ca=sites.ca, patience=SECONDS)
+        self.client = AsyncClient(self.addresses, sites.token, ca=sites.ca, timeout=SECONDS)
         self._variables = sites.variables | archiving_to(self.url, sites.root)
 
     async def start(self, mode: str = "", source: Site | None = None, **variables: str) -> None:

@@ -150,15 +150,15 @@ class Market:
         return self._feed.is_live
 
     async def live_books(self) -> Books:
-        """Return the books as soon as they follow the group. Raises Unavailable after the venue's patience."""
-        await self._feed.until_live(self._venue.patience)
+        """Return the books as soon as they follow the group. Raises Unavailable after the venue's timeout."""
+        await self._feed.until_live(self._venue.timeout)
         return self._books
 
     async def close_stale_streams(self) -> None:
         """Close the streams during each outage, because a client can't tell it from a quiet market."""
         while True:
             try:
-                await self._feed.check(self._venue.client(STREAM_OBSERVER), self._venue.patience)
+                await self._feed.check(self._venue.client(STREAM_OBSERVER), self._venue.timeout)
             except GroupError as error:
                 if self.streams.names():
                     logger.warning("closing the streams of market data: %s", error)

@@ -21,7 +21,7 @@ from orderbook.addons.binance.summaries import Summaries
 from orderbook.addons.binance.user_data import UserData
 from orderbook.addons.binance.venue import Venue
 from orderbook.addons.binance.websocket_api import ApiConnection
-from orderbook.addons.gateway.access import PATIENCE_SECONDS
+from orderbook.addons.gateway.access import TIMEOUT_SECONDS
 from orderbook.addons.gateway.process import GatewayProcess, ProcessSettings
 from raftgroup.network.connection_slots import ConnectionSlots
 from raftgroup.network.http_server import HttpServer, room_for_connections
@@ -36,7 +36,7 @@ class Settings(ProcessSettings):
 
     request_weight: int = 6000
     orders: int = 100
-    patience: float = PATIENCE_SECONDS
+    timeout: float = TIMEOUT_SECONDS
     proxies: Proxies = ()
 
 
@@ -46,9 +46,7 @@ class Gateway(GatewayProcess):
     def __init__(self, runtime: Runtime, http: aiohttp.ClientSession, settings: Settings) -> None:
         super().__init__(runtime, settings)
         self._sockets: set[ClientSocket] = set()
-        self.access = self._venue = Venue(
-            runtime, http, settings.nodes, settings.trust, self._issuer, settings.patience
-        )
+        self.access = self._venue = Venue(runtime, http, settings.nodes, settings.trust, self._issuer, settings.timeout)
         self._market = Market(self._venue)
         self._user_data = UserData(self._venue)
         self._dispatcher = Dispatcher(

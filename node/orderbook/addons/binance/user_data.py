@@ -57,7 +57,7 @@ class UserData:
         follower = self._followers[key.trader]
         follower.users += 1
         try:
-            async with asyncio.timeout(self._venue.patience):
+            async with asyncio.timeout(self._venue.timeout):
                 await follower.is_subscribed.wait()
         except TimeoutError as error:
             self._release(key.trader)

@@ -44,9 +44,9 @@ class Venue(Access):
         nodes: Sequence[str],
         trust: ClientCredentials,
         issuer: Issuer | None,
-        patience: float,
+        timeout: float,
     ) -> None:
-        super().__init__(runtime, http, nodes, trust, issuer, patience)
+        super().__init__(runtime, http, nodes, trust, issuer, timeout)
         self.strangers = RequestTurns(runtime, STRANGERS_REQUESTS, STRANGERS_SECONDS)
         self.symbols = Symbols([], {})
         self._loading = asyncio.Lock()

@@ -23,7 +23,7 @@ from orderbook.addons.fix.logons import Logons
 from orderbook.addons.fix.market_data import MarketData
 from orderbook.addons.fix.pairs import Pairs
 from orderbook.addons.fix.reports import printable
-from orderbook.addons.gateway.access import PATIENCE_SECONDS, STREAM_OBSERVER, Access, UnsuitableGroup
+from orderbook.addons.gateway.access import STREAM_OBSERVER, TIMEOUT_SECONDS, Access, UnsuitableGroup
 from orderbook.addons.gateway.keys import FixKey, SessionKind
 from orderbook.addons.gateway.process import GatewayProcess, ProcessSettings
 from orderbook.client.errors import ApiRejected, GroupError
@@ -61,7 +61,7 @@ class Gateway(GatewayProcess):
 
     def __init__(self, runtime: Runtime, http: aiohttp.ClientSession, settings: Settings) -> None:
         super().__init__(runtime, settings)
-        self.access = Access(runtime, http, settings.nodes, settings.trust, self._issuer, PATIENCE_SECONDS)
+        self.access = Access(runtime, http, settings.nodes, settings.trust, self._issuer, TIMEOUT_SECONDS)
         self._connections: set[Connection] = set()
         self._by_comp_id: dict[str, Connection] = {}
         self._endings: set[asyncio.Task[None]] = set()

@@ -17,7 +17,7 @@ OBSERVER = "@gateway"
 STREAM_OBSERVER = "@gateway-streams"  # its queries don't wait behind the requests of clients without a key
 TOKEN_SECONDS = tokens.GATEWAY_LIMITS.max_ttl
 # Together below the 10 s after which most clients give up, so that they receive the reason of a failure.
-PATIENCE_SECONDS = 6.0
+TIMEOUT_SECONDS = 6.0
 ATTEMPT_SECONDS = 3.0
 
 
@@ -64,10 +64,10 @@ class Access:
         nodes: Sequence[str],
         trust: ClientCredentials,
         issuer: Issuer | None,
-        patience: float,
+        timeout: float,
     ) -> None:
         self.runtime = runtime
-        self.patience = patience
+        self.timeout = timeout
         self._http = http
         self._nodes = nodes
         self._trust = trust
@@ -87,7 +87,7 @@ class Access:
         return AsyncClient(
             self.runtime.random.sample(self._nodes, len(self._nodes)),  # spreads the traders over the nodes
             credentials=trust,
-            patience=self.patience,
+            timeout=self.timeout,
             attempt_timeout=ATTEMPT_SECONDS,
             http=self._http,
         )

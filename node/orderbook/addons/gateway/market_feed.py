@@ -44,15 +44,15 @@ class MarketFeed:
         token = self._events.token if self._events is not None and self._events.live else None
         return self._has_leader and token is not None and token.next[0] > self._due_index
 
-    async def until_live(self, patience: float) -> None:
-        """Raises Unavailable after ``patience`` seconds."""
-        deadline = self._runtime.monotonic() + patience
+    async def until_live(self, timeout: float) -> None:
+        """Raises Unavailable after ``timeout`` seconds."""
+        deadline = self._runtime.monotonic() + timeout
         while not self.is_live:
             if self._runtime.monotonic() >= deadline:
                 raise Unavailable("not_online")
             await asyncio.sleep(_IDLE_SECONDS)
 
-    async def check(self, client: AsyncClient, patience: float) -> None:
+    async def check(self, client: AsyncClient, timeout: float) -> None:
         """Raise GroupError during an outage. This needs a strong read, because a node that is cut off serves feeds."""
         try:
             status = await client.request("GET", "/v1/group", {"consistency": "strong"})
@@ -61,7 +61,7 @@ class MarketFeed:
             raise
         self._has_leader = True
         self._due_index, self._checked_index = self._checked_index, int(status["index"])
-        await self.until_live(patience)
+        await self.until_live(timeout)
 
     async def entries(self, client: AsyncClient, start: ResumeToken) -> AsyncGenerator[list[LoggedEvent]]:
         """Yield the events of each complete entry, and an empty list whenever no further one has arrived.

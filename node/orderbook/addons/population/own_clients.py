@@ -24,8 +24,8 @@ WALLET = "sim-wallet"
 class OwnClients:
     """Sends each command in the name of its trader, and deposits in the name of a wallet."""
 
-    def __init__(self, nodes: Sequence[str], trust: ClientCredentials, patience: float) -> None:
-        self._nodes, self._trust, self._patience = nodes, trust, patience
+    def __init__(self, nodes: Sequence[str], trust: ClientCredentials, timeout: float) -> None:
+        self._nodes, self._trust, self._timeout = nodes, trust, timeout
         self._clients: dict[str, AsyncClient] = {}
 
     async def execute_many(self, commands: Sequence[Decision], /) -> list[CommandResult[int]]:
@@ -50,7 +50,7 @@ class OwnClients:
             token = unsigned(name, role)
             credentials = self._trust.with_token(lambda: token, lambda: None)
             self._clients[name] = AsyncClient(
-                self._nodes, credentials=credentials, patience=self._patience, cancel_on_disconnect=True
+                self._nodes, credentials=credentials, timeout=self._timeout, cancel_on_disconnect=True
             )
         return self._clients[name]
 

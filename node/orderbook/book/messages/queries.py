@@ -126,8 +126,8 @@ class References(NamedTuple):
     """Get a ReferencesView."""
 
 
-class BrokenLaws(NamedTuple):
-    """Check the laws of accounts, and get a list with a sentence for each violation. This visits every open order."""
+class BrokenInvariants(NamedTuple):
+    """Get a list with a sentence for each broken invariant of accounts. This visits every open order."""
 
 
 class Pairs(NamedTuple):

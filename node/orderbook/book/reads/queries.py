@@ -33,7 +33,7 @@ from orderbook.book.messages.queries import (
     Balances,
     BalanceView,
     BookView,
-    BrokenLaws,
+    BrokenInvariants,
     Expiries,
     ExpiriesView,
     Fills,
@@ -64,7 +64,7 @@ from orderbook.book.messages.queries import (
     checked_limit,
 )
 from orderbook.book.messages.raw_events import typed
-from orderbook.book.rules.accounts import broken_laws
+from orderbook.book.rules.accounts import broken_invariants
 from orderbook.book.rules.finished import find_kept, kept_orders
 from orderbook.book.rules.order_reader import is_client_order_id
 from orderbook.book.rules.transfers import is_reference, reference_limit
@@ -96,7 +96,7 @@ def answer(book: Book, query: Any) -> Any:
         if isinstance(order, LiveOrder) and not _is_current(book, order):
             return order.number if isinstance(query.id, str) else None
         return state_of(order) if isinstance(order, LiveOrder) else order
-    if isinstance(query, Assets | Balances | HasAccount | BrokenLaws):
+    if isinstance(query, Assets | Balances | HasAccount | BrokenInvariants):
         return _about_accounts(book, query)
     if isinstance(query, Withdrawals):
         return _withdrawals(book, query)
@@ -147,9 +147,9 @@ def _count_orders(book: Book) -> int:
     return len(book.orders) - sum(pair.stops.count for pair in book.pairs.values())
 
 
-def _about_accounts(book: Book, query: Assets | Balances | HasAccount | BrokenLaws) -> Any:
-    if isinstance(query, BrokenLaws):
-        return broken_laws(book)
+def _about_accounts(book: Book, query: Assets | Balances | HasAccount | BrokenInvariants) -> Any:
+    if isinstance(query, BrokenInvariants):
+        return broken_invariants(book)
     if not book.has_accounts:
         return None
     if isinstance(query, HasAccount):

@@ -1,4 +1,4 @@
-"""Hold the funds of orders, settle their fills, and check the laws of accounts.
+"""Hold the funds of orders, settle their fills, and check the invariants of accounts.
 
 An order holds what it gives, and pays its fee from what it receives. If its cost is unknown, it holds nothing, and
 ``matching`` limits each fill to the free balance. Therefore a fill cannot fail. No balance can overflow, because the
@@ -112,8 +112,8 @@ def settle(book: Book, order: LiveOrder, quantity: i64, value: i64, is_maker: bo
     return fee
 
 
-def broken_laws(book: Book) -> list[str]:
-    """Recount all balances and holds, and describe each violation of the laws."""
+def broken_invariants(book: Book) -> list[str]:
+    """Recount all balances and holds, and describe each violation of the invariants."""
     if not book.has_accounts:
         return []
     assets = list(book.ledger.assets.values())

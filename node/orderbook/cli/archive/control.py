@@ -11,7 +11,7 @@ from orderbook.cli.framework.connection import (
     EXIT_REJECTED,
     AsJson,
     Nodes,
-    Patience,
+    Timeout,
     run,
     with_credentials,
 )
@@ -23,24 +23,24 @@ from orderbook.protocol.archive_responses import PromotionResponse
 from raftgroup.archive.target import time_text
 
 
-def demote(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as_json: AsJson = False) -> None:
+def demote(node: Nodes = DEFAULT_NODES, timeout: Timeout = 15.0, as_json: AsJson = False) -> None:
     """Freeze the group for a planned move, and print the token for promote.
 
     The group then rejects all commands, and is archived to its end. The command is safe to repeat.
 
     Example: orderbook archive demote --node https://exchange:8443
     """
-    demotion = run(node, AsyncClient.demote, patience=patience, as_json=as_json)
+    demotion = run(node, AsyncClient.demote, timeout=timeout, as_json=as_json)
     text = f"demoted at index {demotion.index}; promote the standby with --demotion {demotion.token}"
     print_result(demotion, text, as_json)
 
 
-def undemote(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as_json: AsJson = False) -> None:
+def undemote(node: Nodes = DEFAULT_NODES, timeout: Timeout = 15.0, as_json: AsJson = False) -> None:
     """Let a demoted group continue, unless a successor has fenced its archive.
 
     Example: orderbook archive undemote --node https://exchange:8443
     """
-    run(node, AsyncClient.undemote, patience=patience, as_json=as_json)
+    run(node, AsyncClient.undemote, timeout=timeout, as_json=as_json)
     print_result({"demotion": None}, "the group executes commands again", as_json)
 
 
@@ -56,7 +56,7 @@ def promote(
         int | None, typer.Option(help="Last known index of the followed group, to count the lost entries.", min=1)
     ] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Make a standby the group, and fence the archive of the old one.
@@ -70,7 +70,7 @@ def promote(
     async def job(client: AsyncClient) -> PromotionResponse:
         return await client.promote(source_index, token=demotion, force=force, supersede=supersede)
 
-    promoted = run(node, job, patience=patience, as_json=as_json)
+    promoted = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json(promoted)
         return
@@ -86,14 +86,14 @@ def promote(
     typer.echo("a group with accounts now waits for: orderbook admin resume --takeover")
 
 
-def check(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as_json: AsJson = False) -> None:
+def check(node: Nodes = DEFAULT_NODES, timeout: Timeout = 15.0, as_json: AsJson = False) -> None:
     """Let the group read its newest chain, and begin a new one if it has a hole.
 
     The exit code is 1 if there was a hole.
 
     Example: orderbook archive check --node https://exchange:8443
     """
-    hole = run(node, AsyncClient.check_archive, patience=patience, as_json=as_json)
+    hole = run(node, AsyncClient.check_archive, timeout=timeout, as_json=as_json)
     text = f"hole: {hole}; the group begins a new chain" if hole else "the newest chain is complete"
     print_result({"hole": hole}, text, as_json)
     raise typer.Exit(EXIT_REJECTED if hole else 0)
@@ -102,7 +102,7 @@ def check(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as_json: AsJso
 def abandon(
     url: Annotated[str, typer.Argument(help="Present URL of the archive.")],
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Give up a URL that the group can't reach, or continue without an archive.
@@ -113,7 +113,7 @@ def abandon(
     Example: orderbook archive abandon s3://backups/exchange --node https://exchange:8443
     """
     check_pattern("URL", patterns.ARCHIVE, url)
-    run(node, lambda client: client.abandon_archive(url), patience=patience, as_json=as_json)
+    run(node, lambda client: client.abandon_archive(url), timeout=timeout, as_json=as_json)
     print_result({"abandoned": url}, f"abandoned {url}; stop its standbys, and never restore from it", as_json)
 
 

@@ -48,7 +48,7 @@ Nodes = Annotated[
     ),
 ]
 AsJson = Annotated[bool, typer.Option("--json", help="Print JSON.")]
-Patience = Annotated[float, typer.Option(help="Give up after this time without an answer.", min=0.0)]
+Timeout = Annotated[float, typer.Option(help="Give up after this time without an answer.", min=0.0)]
 Authorities = Annotated[
     Path | None, typer.Option(envvar="ORDERBOOK_CA", help="CA certificates (PEM) that verify the nodes.")
 ]

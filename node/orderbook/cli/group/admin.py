@@ -12,7 +12,7 @@ import typer
 
 from orderbook.book import Cancelled
 from orderbook.book.messages.names import is_pair_name
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run, with_credentials
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run, with_credentials
 from orderbook.cli.framework.program import Subcommands
 from orderbook.cli.framework.tables import PlainTable, print_json, print_result, show
 from orderbook.cli.group.configuration import configuration
@@ -37,7 +37,7 @@ def members(
     add: Annotated[str | None, typer.Option(metavar="NODE", help="Add a node that belongs to no group.")] = None,
     remove: Annotated[str | None, typer.Option(metavar="MEMBER", help="Remove a member.")] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the members of a group, add one, or remove one.
@@ -51,13 +51,13 @@ def members(
 
     async def job(client: AsyncClient) -> GroupResponse:
         if add is not None:
-            await _add_learner(client, add, patience)
+            await _add_learner(client, add, timeout)
             await _make_voter(client, add)
         if remove is not None:
             await _remove(client, remove)
         return await _leader_status(client)
 
-    seen = run(node, job, patience=patience, as_json=as_json)
+    seen = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json(seen.model_dump(mode="json", include={"leader", "term", "configuration", "unassigned_nodes"}))
         return
@@ -86,9 +86,9 @@ def _by_role(seen: GroupResponse, role: str) -> dict[str, str]:
     return {member.name: member.id for member in seen.configuration.members if member.role == role}
 
 
-async def _add_learner(client: AsyncClient, name: str, patience: float) -> None:
+async def _add_learner(client: AsyncClient, name: str, timeout: float) -> None:
     """Add a node as a learner. If it has just been started, wait until the leader has discovered it."""
-    until = time.monotonic() + patience
+    until = time.monotonic() + timeout
     while True:
         seen = await _leader_status(client)
         roles = {member.name: member.role for member in seen.configuration.members}
@@ -136,7 +136,7 @@ def halt(
     every: Annotated[bool, typer.Option("--all", help="Halt all pairs (kill switch).")] = False,
     cancel: Annotated[bool, typer.Option("--cancel", help="Also cancel all open orders.")] = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Halt trading in a pair, or in all pairs.
@@ -148,7 +148,7 @@ def halt(
     Example: orderbook admin halt ETH/USDC --cancel
     """
     _one_or_all(pair, every)
-    result = run(node, lambda client: client.halt(pair, cancel=cancel), patience=patience, as_json=as_json)
+    result = run(node, lambda client: client.halt(pair, cancel=cancel), timeout=timeout, as_json=as_json)
     _print_executed(result, f"halted {pair or 'all pairs'}", as_json)
 
 
@@ -157,7 +157,7 @@ def resume(
     every: Annotated[bool, typer.Option("--all", help="Turn off the kill switch.")] = False,
     takeover: Annotated[bool, typer.Option("--takeover", help="End the wait after a takeover.")] = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Resume trading in a halted pair or after a takeover, or turn off the kill switch.
@@ -174,18 +174,18 @@ def resume(
     if takeover:
         if pair is not None or every:
             raise typer.BadParameter("--takeover ends no halt, so use it without a pair and without --all")
-        result = run(node, AsyncClient.resume_after_takeover, patience=patience, as_json=as_json)
+        result = run(node, AsyncClient.resume_after_takeover, timeout=timeout, as_json=as_json)
         _print_executed(result, "resumed after the takeover", as_json)
         return
     _one_or_all(pair, every)
-    result = run(node, lambda client: client.resume(pair), patience=patience, as_json=as_json)
+    result = run(node, lambda client: client.resume(pair), timeout=timeout, as_json=as_json)
     _print_executed(result, f"resumed {pair or 'trading'}", as_json)
 
 
 def transfer_leadership(
     to: Annotated[str, typer.Argument(metavar="MEMBER", help="The new leader, a voter.")],
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Transfer leadership to another member.
@@ -203,14 +203,14 @@ def transfer_leadership(
                 raise
             return to
 
-    leader = run(node, job, patience=patience, as_json=as_json)
+    leader = run(node, job, timeout=timeout, as_json=as_json)
     print_result({"leader": leader}, f"leader: {leader}", as_json)
 
 
 def snapshot(
     node: Nodes = DEFAULT_NODES,
     every: Annotated[bool, typer.Option("--all", help="Use all nodes, not only the first that answers.")] = False,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Write a snapshot of a node's state to its disk.
@@ -227,7 +227,7 @@ def snapshot(
         index = await client.snapshot()
         return {client.nodes[0]: index}
 
-    for address, index in run(node, job, patience=patience, as_json=as_json).items():
+    for address, index in run(node, job, timeout=timeout, as_json=as_json).items():
         print_result({"address": address, "index": index}, f"{address}: snapshot at index {index}", as_json)
 
 
@@ -239,7 +239,7 @@ def recover(
     force: Annotated[
         bool, typer.Option("--force", help="Continue if the archive is unreachable or has more; reconcile afterwards.")
     ] = False,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Recover a group that has permanently lost its majority.
@@ -261,14 +261,14 @@ def recover(
     async def job(client: AsyncClient) -> RecoveryResponse:
         return await client.recover(client.nodes[0], name, id, last_term, last_index, force=force)
 
-    recovered = run(node, job, patience=patience, as_json=as_json)
+    recovered = run(node, job, timeout=timeout, as_json=as_json)
     forced = f"\nforced, so reconcile the money: {recovered.forced}" if recovered.forced else ""
     print_result(recovered.model_dump(), f"incarnation: {recovered.incarnation}{forced}", as_json)
     if not as_json:
         typer.echo(_AFTER_RECOVERY, err=True)
 
 
-def set_log_time_back(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as_json: AsJson = False) -> None:
+def set_log_time_back(node: Nodes = DEFAULT_NODES, timeout: Timeout = 15.0, as_json: AsJson = False) -> None:
     """Set log time back to the members' clocks.
 
     Log time is the clock that decides when orders expire. If the clocks were ahead, it stands still until they reach it
@@ -279,7 +279,7 @@ def set_log_time_back(node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as
 
     Example: orderbook admin set-log-time-back --node http://127.0.0.1:8443
     """
-    done = run(node, lambda client: client.set_log_time_back(), patience=patience, as_json=as_json)
+    done = run(node, lambda client: client.set_log_time_back(), timeout=timeout, as_json=as_json)
     if as_json:
         print_json(done)
         return

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.tables import print_json, show_values
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.responses import ConfigurationResponse
@@ -19,7 +19,7 @@ def configuration(
     changes: Annotated[list[str] | None, typer.Argument(metavar="NAME=NUMBER", help="What to change.")] = None,
     trader: Annotated[str | None, typer.Option(help="Only the limits of this trader.")] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Show or change the limits of traders and the settings of a group.
@@ -45,7 +45,7 @@ def configuration(
             return await client.configure(settings=wanted)
         return await client.configure(limits=wanted if trader is None else {**wanted, "trader": trader})
 
-    found = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json(found)
         return

@@ -23,13 +23,13 @@ FILLING = 0.6  # the threshold of the alert OrderBookFilling
 
 def status(
     node: Nodes = DEFAULT_NODES,
-    patience: Annotated[float, typer.Option(help="Wait this long for each node, at least 1 s.", min=0.0)] = 5.0,
+    timeout: Annotated[float, typer.Option(help="Wait this long for each node, at least 1 s.", min=0.0)] = 5.0,
     as_json: AsJson = False,
 ) -> None:
-    """Show the state of each node, and check the laws of accounts if the group has any.
+    """Show the state of each node, and check the invariants of accounts if the group has any.
 
-    Exit codes: 0 all nodes are online, 1 some are not, they belong to different groups, or a law is broken, 2 invalid
-    arguments, 3 no node answers.
+    Exit codes: 0 all nodes are online, 1 some are not, they belong to different groups, or an invariant is broken, 2
+    invalid arguments, 3 no node answers.
 
     Example: orderbook status --node http://127.0.0.1:8443,http://127.0.0.1:8444
     """
@@ -41,10 +41,10 @@ def status(
             else {"address": address, **one.model_dump(mode="json")}
             for address, one in (await client.statuses()).items()
         ]
-        await _check_laws(client, found)
+        await _check_invariants(client, found)
         return found
 
-    found = run(node, job, patience=0.0, attempt_timeout=max(patience, 1.0))
+    found = run(node, job, timeout=0.0, attempt_timeout=max(timeout, 1.0))
     make_output_optional()  # the exit code is the result
     if as_json:
         print_json(found)
@@ -61,25 +61,25 @@ def status(
     for problem in (*(check(found) for check in checks), split, *conflicts, *archives):
         if problem:
             typer.echo(f"warning: {problem}", err=True)
-    broken = any(one.get("laws", {}).get("violations") for one in found)
+    broken = any(one.get("invariants", {}).get("violations") for one in found)
     raise typer.Exit(0 if all(one["online"] for one in found) and not split and not broken else EXIT_REJECTED)
 
 
-async def _check_laws(client: AsyncClient, found: list[dict[str, Any]]) -> None:
-    """Add ``laws`` to the status of one node. The check loads its machine, so a follower is preferred."""
+async def _check_invariants(client: AsyncClient, found: list[dict[str, Any]]) -> None:
+    """Add ``invariants`` to the status of one node. The check loads its machine, so a follower is preferred."""
     able = [one for one in found if one["online"] and one.get("accounts") == "spot"]
     if able:
         one = min(able, key=lambda one: one["role"] == "leader")
         try:
-            one["laws"] = {"violations": await client.check_laws(one["address"], consistency="weak")}
+            one["invariants"] = {"violations": await client.check_invariants(one["address"], consistency="weak")}
         except GroupError as error:
-            one["laws"] = {"error": str(error)}
+            one["invariants"] = {"error": str(error)}
 
 
-def _laws_text(laws: dict[str, Any]) -> str:
-    if "error" in laws:
-        return f"not checked: {laws['error']}"
-    return f"BROKEN: {'; '.join(laws['violations'])}" if laws["violations"] else "all hold"
+def _invariants_text(invariants: dict[str, Any]) -> str:
+    if "error" in invariants:
+        return f"not checked: {invariants['error']}"
+    return f"BROKEN: {'; '.join(invariants['violations'])}" if invariants["violations"] else "all hold"
 
 
 def _name_conflicts(one: dict[str, Any]) -> list[str]:
@@ -138,8 +138,8 @@ def _print_status(found: list[dict[str, Any]]) -> None:
     for one in found:
         if "error" in one:
             typer.echo(printable(one["error"]), err=True)
-    for laws in (one["laws"] for one in found if "laws" in one):
-        typer.echo(printable(f"laws of accounts: {_laws_text(laws)}"))
+    for invariants in (one["invariants"] for one in found if "invariants" in one):
+        typer.echo(printable(f"invariants of accounts: {_invariants_text(invariants)}"))
 
 
 def takeover_problem(documents: Iterable[dict[str, Any]]) -> str:

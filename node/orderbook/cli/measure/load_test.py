@@ -28,7 +28,7 @@ from orderbook.bench.paced_load import EventReader, PacedTrader
 from orderbook.book import EventKind, Rejected, RejectReason, typed
 from orderbook.book.messages.constants import FIRST_ASSIGNED_ID
 from orderbook.book.messages.raw_events import KIND, position_of
-from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_REJECTED, EXIT_USAGE, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_REJECTED, EXIT_USAGE, Nodes, Timeout, run
 from orderbook.cli.framework.output import make_output_optional
 from orderbook.cli.framework.tables import printable, show_values
 from orderbook.client.async_client import AsyncClient
@@ -54,7 +54,7 @@ def load_test(
         typer.Option(metavar="NAME", help="Trade as this trader; repeatable. By default trader-000 to trader-199."),
     ] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 60.0,
+    timeout: Timeout = 60.0,
     as_json: Annotated[bool, typer.Option("--json", help="Print a line of JSON every second and at the end.")] = False,
 ) -> None:
     """Send orders to a running group, and check that it loses none.
@@ -76,7 +76,7 @@ def load_test(
         soak = _Soak(client, rate, batch, as_json)
         return await soak.run(seconds, trader or ()), soak.first_rejection
 
-    summary, rejection = run(node, job, patience=patience, as_json=as_json)
+    summary, rejection = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         typer.echo(json.dumps(summary))
     else:

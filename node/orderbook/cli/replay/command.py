@@ -48,7 +48,7 @@ class Options(NamedTuple):
     speed: float
     checkpoint: Path
     batch: int
-    patience: float
+    timeout: float
     deviations: Counter[Deviation]  # filled while the file is read
 
 
@@ -67,7 +67,7 @@ def replay(
         Path | None, typer.Option(help="Checkpoint file for resuming; by default <FILE>.replay.json.")
     ] = None,
     batch: Annotated[int, typer.Option(help="Commands per batch.", min=1, max=MAX_COMMANDS)] = 500,
-    patience: Annotated[float, typer.Option(help="Give up after this time without an answer.", min=1)] = 60.0,
+    timeout: Annotated[float, typer.Option(help="Give up after this time without an answer.", min=1)] = 60.0,
     as_json: SummaryAsJson = False,
 ) -> None:
     """Execute a command file in a running group.
@@ -86,7 +86,7 @@ def replay(
     Example: orderbook replay orders.jsonl --node http://127.0.0.1:8443 --events events.jsonl --book book.json
     """
     path = state or file.with_name(file.name + ".replay.json")
-    options = Options(file, instruments, events, book, format, speed, path, batch, patience, Counter())
+    options = Options(file, instruments, events, book, format, speed, path, batch, timeout, Counter())
     addresses = parse_nodes(node)
     reads = {"FILE": file, "--instruments": instruments}
     states = {"--state": path, "the temporary file of --state": temporary_of(path)}
@@ -125,7 +125,7 @@ async def _interruptible(options: Options, addresses: list[str]) -> Checkpoint |
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, task.cancel)
     try:
-        return await connect(addresses, lambda client: _replay(options, client), patience=options.patience)
+        return await connect(addresses, lambda client: _replay(options, client), timeout=options.timeout)
     except asyncio.CancelledError:
         return None
 
@@ -145,12 +145,12 @@ async def _replay(options: Options, client: AsyncClient) -> Checkpoint:
         opened.callback(output.close)
         lines = opened.enter_context(options.file.open("rb"))
         advance = opened.enter_context(_ProgressBar(total, checkpoint.lines)).advance
-        run = Replay(session, checkpoint, options.checkpoint, output, options.patience, advance)
+        run = Replay(session, checkpoint, options.checkpoint, output, options.timeout, advance)
         commands = read_commands(lines, options.file, options.format, options.deviations)
         limits = BatchLimits(checkpoint.commands, checkpoint.slice_ms)
         await run.run(divide(commands, pairs, limits), Pace(options.speed))
     if options.book is not None:
-        await _write_book(options.book, client, checkpoint.index, options.patience)
+        await _write_book(options.book, client, checkpoint.index, options.timeout)
     ended = asyncio.Event()
     session.close(ended.set)
     await ended.wait()
@@ -221,11 +221,11 @@ class _ProgressBar:
         self._progress.stop()
 
 
-async def _write_book(path: Path, client: AsyncClient, index: int, patience: float) -> None:
+async def _write_book(path: Path, client: AsyncClient, index: int, timeout: float) -> None:
     """Write the book of all pairs, as it is at ``index`` or later."""
     names = list(await client.pairs())
     try:
-        async with asyncio.timeout(patience):
+        async with asyncio.timeout(timeout):
             depth = await _read_book(client, index)
     except TimeoutError as error:
         raise Unavailable("deadline") from error

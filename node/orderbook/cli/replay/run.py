@@ -113,14 +113,14 @@ class Replay:
         checkpoint: Checkpoint,
         checkpoint_file: Path,
         output: EventFile,
-        patience: float,
+        timeout: float,
         on_lines: Callable[[int], None] = lambda _lines: None,
     ) -> None:
         self._session = session
         self._checkpoint = checkpoint
         self._checkpoint_file = checkpoint_file
         self._output = output
-        self._patience = patience
+        self._timeout = timeout
         self._on_lines = on_lines
         self._sent: deque[_Sent] = deque()
         self._answered = Conditions()
@@ -190,7 +190,7 @@ class Replay:
 
     async def _write_next(self) -> None:
         try:
-            await self._wait_for_answer(self._patience)
+            await self._wait_for_answer(self._timeout)
         except TimeoutError as error:
             raise Unavailable("deadline") from error
         self._write(self._sent.popleft())

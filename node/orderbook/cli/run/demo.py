@@ -87,7 +87,7 @@ class Demo:
     def __init__(self, group: LocalGroup, stack: AsyncExitStack) -> None:
         self._group = group
         addresses = group.addresses()
-        clients = [AsyncClient(addresses[n:] + addresses[:n], patience=WAIT_SECONDS) for n in range(NODES)]
+        clients = [AsyncClient(addresses[n:] + addresses[:n], timeout=WAIT_SECONDS) for n in range(NODES)]
         for client in clients:
             stack.push_async_callback(client.close)
         alice, bob, self._observer = clients

@@ -16,15 +16,15 @@ import uvloop
 
 from orderbook.addons.binance import service as binance_service
 from orderbook.addons.fix import service as fix_service
-from orderbook.addons.gateway.access import PATIENCE_SECONDS, UnsuitableGroup
+from orderbook.addons.gateway.access import TIMEOUT_SECONDS, UnsuitableGroup
 from orderbook.addons.gateway.process import GatewayProcess, InvalidFile, ProcessSettings, running
 from orderbook.cli.framework.connection import (
     DEFAULT_NODES,
     EXIT_REJECTED,
     Authorities,
     Nodes,
-    Patience,
     ServerName,
+    Timeout,
     parse_nodes,
     use_credentials,
 )
@@ -77,7 +77,7 @@ def spot_api(
         typer.Option(help="Address or CIDR range of proxies whose X-Forwarded-For counts; repeatable."),
     ] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = PATIENCE_SECONDS,
+    timeout: Timeout = TIMEOUT_SECONDS,
     ca: Authorities = None,
     server_name: ServerName = None,
 ) -> None:
@@ -97,7 +97,7 @@ def spot_api(
     nodes = parse_nodes(node, mints_tokens=signing_key is not None)
     settings = binance_service.Settings(
         nodes, keys, trust, signing_key, audience, host, port, probe_port, tls,
-        request_weight, orders, patience, proxies, await_keys=await_keys,
+        request_weight, orders, timeout, proxies, await_keys=await_keys,
     )  # fmt: skip
     _serve(binance_service.Gateway, settings)
 

@@ -209,11 +209,11 @@ async def run_group(
         await group.start({"ORDERBOOK_KEY": _key(directory), "ORDERBOOK_LOG": log, **environment})
         announce(directory, f"{group.addresses()[0]}/")
         _print_nodes(group)
-        async with AsyncClient(group.addresses(), ca=group.ca, patience=ONLINE_SECONDS) as client:
+        async with AsyncClient(group.addresses(), ca=group.ca, timeout=ONLINE_SECONDS) as client:
             await _await_replay(client)
             await _print_leader(group, client)
             await opening(group, client)
-        async with AsyncClient(group.addresses(), ca=group.ca, patience=RESTART_SECONDS / 2) as client:
+        async with AsyncClient(group.addresses(), ca=group.ca, timeout=RESTART_SECONDS / 2) as client:
             await _supervise(group, client)
 
     try:

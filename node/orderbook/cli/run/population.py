@@ -15,7 +15,7 @@ import typer
 from orderbook.addons.population.own_clients import MAX_CLIENTS, OwnClients
 from orderbook.addons.population.run import PopulationRun, Sender
 from orderbook.addons.population.traders import MIN_TRADERS
-from orderbook.cli.framework.connection import DEFAULT_NODES, Nodes, Patience, run, used_credentials
+from orderbook.cli.framework.connection import DEFAULT_NODES, Nodes, Timeout, run, used_credentials
 from orderbook.client.async_client import AsyncClient
 
 POLL_SECONDS = 0.2
@@ -30,7 +30,7 @@ def population(
     rate: Annotated[float, typer.Option(help="Steps per second; each trader decides once a step.", min=0.01)] = 5.0,
     steps: Annotated[int | None, typer.Option(help="Stop after this many steps.", min=1)] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 60.0,
+    timeout: Timeout = 60.0,
 ) -> None:
     """Run simulated market makers, noise traders and a trend follower.
 
@@ -46,7 +46,7 @@ def population(
         await _wait_for_a_pair(client)
         if (await client.request("GET", "/v1/group", {"consistency": "weak"}))["auth"] == "tokens":
             return await simulate(client, client)
-        async with aclosing(OwnClients(client.nodes, used_credentials(), patience)) as own_clients:
+        async with aclosing(OwnClients(client.nodes, used_credentials(), timeout)) as own_clients:
             return await simulate(client, own_clients)
 
     async def simulate(client: AsyncClient, sender: Sender) -> PopulationRun:
@@ -60,7 +60,7 @@ def population(
             await trading
         return running
 
-    done = run(node, job, patience=patience, cancel_on_disconnect=True)
+    done = run(node, job, timeout=timeout, cancel_on_disconnect=True)
     problems = "".join(f", {number} {problem}" for problem, number in done.problems.items())
     typer.echo(f"{done.accepted} orders, {done.fills} fills{problems}")
 

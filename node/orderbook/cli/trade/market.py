@@ -12,7 +12,7 @@ import typer
 from rich.table import Table
 
 from orderbook.book import PairDefined
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.options import PairArgument, PairFilter, PairOption, Weak, one_pair
 from orderbook.cli.framework.tables import PlainTable, print_json, show, time_of
 from orderbook.client.async_client import AsyncClient
@@ -36,7 +36,7 @@ def book(
     depth: Annotated[int, typer.Option(help="Price levels per side.", min=1, max=1000)] = 10,
     weak: Weak = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Show the best price levels of a pair.
@@ -49,7 +49,7 @@ def book(
     async def job(client: AsyncClient) -> Book:
         return await client.book(pair, depth, consistency=_consistency(weak))
 
-    found = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json(found)
     else:
@@ -66,7 +66,7 @@ def fills(
     recent: Annotated[bool, typer.Option("--recent", help="Read only the fills that nodes keep.")] = False,
     weak: Weak = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the latest fills, oldest first.
@@ -89,7 +89,7 @@ def fills(
         pairs = {name: await client.pair(name, consistency="weak") for name in names}
         return answer | {"fills": [_in_decimals(fill, pairs[fill["pair"]]) for fill in answer["fills"]]}
 
-    document = run(node, job, patience=patience, as_json=as_json)
+    document = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json(document)
         return
@@ -147,7 +147,7 @@ def candles(
     interval: Annotated[str, typer.Option(help=f"Length of a candle: {', '.join(INTERVALS)}.")] = "1m",
     limit: Annotated[int, typer.Option(help="Show at most this many candles.", min=1, max=10_000)] = 20,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the latest candles of a pair, oldest first.
@@ -162,7 +162,7 @@ def candles(
     async def job(client: AsyncClient) -> list[Candle[Decimal]]:
         return await client.candles(pair, interval, limit=limit)
 
-    found = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json({"candles": found})
         return
@@ -191,7 +191,7 @@ def pairs(
         str | None, typer.Option(metavar="BASE/QUOTE", help="Delist a halted pair without orders first.")
     ] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the trading pairs, or define, change or delist one.
@@ -231,7 +231,7 @@ def pairs(
         found = await client.pairs(delisted=True)
         return list(found.values()), (await client.request("GET", "/v1/pairs"))["halted"]
 
-    found, all_halted = run(node, job, patience=patience, as_json=as_json)
+    found, all_halted = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json({"pairs": found, "halted": all_halted})
         return

@@ -10,7 +10,7 @@ import typer
 from orderbook.book import FindOrder, OrderState
 from orderbook.book.messages.constants import MAX_TIMEOUT_MS
 from orderbook.book.messages.queries import MAX_PAGE
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.options import After, Key, PairFilter, PairOption, TraderName, new_key, one_pair
 from orderbook.cli.framework.order_text import Pairs, finished_table, open_table, print_events
 from orderbook.cli.framework.tables import print_json, print_next, print_result, show
@@ -38,7 +38,7 @@ def cancel(
     ] = None,
     key: Key = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Cancel an order, a part of it, or all orders of a trader.
@@ -61,14 +61,14 @@ def cancel(
             await _require_known(client, order, trader)
         return await client.cancel(order, quantity, pair=pair, trader=trader or "", key=key or new_key()), pairs
 
-    print_events(*run(node, job, patience=patience, as_json=as_json), as_json)
+    print_events(*run(node, job, timeout=timeout, as_json=as_json), as_json)
 
 
 def cancel_after(
     seconds: Annotated[float, typer.Argument(help="0 stops the timer.", min=0, max=MAX_TIMEOUT_MS / 1000)],
     trader: TraderName = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Cancel all orders of a trader unless this command is repeated in time.
@@ -81,7 +81,7 @@ def cancel_after(
     async def job(client: AsyncClient) -> Result:
         return await client.cancel_all_after(seconds, trader=trader or "", key=new_key())
 
-    result = run(node, job, patience=patience, as_json=as_json)
+    result = run(node, job, timeout=timeout, as_json=as_json)
     text = f"all orders will be cancelled in {seconds:g} s" if seconds else "the timer is stopped"
     print_result(result, text, as_json)
 
@@ -102,7 +102,7 @@ def amend(
     ] = None,
     key: Key = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Change the price or quantity of an order.
@@ -134,7 +134,7 @@ def amend(
         )
         return result, pairs
 
-    print_events(*run(node, job, patience=patience, as_json=as_json), as_json)
+    print_events(*run(node, job, timeout=timeout, as_json=as_json), as_json)
 
 
 def orders(
@@ -150,7 +150,7 @@ def orders(
     ] = False,
     after: After = "",
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the open or finished orders of a trader, or the open orders of all.
@@ -166,7 +166,7 @@ def orders(
     if every and (trader or finished or order is not None):
         raise typer.BadParameter("--all excludes --trader, --finished, --id and --client-id")
     if every:
-        _show_all_orders(pair, limit or MAX_PAGE, after, node, patience, as_json)
+        _show_all_orders(pair, limit or MAX_PAGE, after, node, timeout, as_json)
         return
     if after:
         raise typer.BadParameter("--after requires --all")
@@ -181,7 +181,7 @@ def orders(
             raise ApiRejected(404, {"code": "unknown_order", "message": _unknown(order)})
         return found, await client.pairs(delisted=True)
 
-    found, pairs = run(node, job, patience=patience, as_json=as_json)
+    found, pairs = run(node, job, timeout=timeout, as_json=as_json)
     shown, more = found[:limit], limit is not None and len(found) > limit
     if as_json:
         print_json({"orders": shown, "more": more})
@@ -192,11 +192,11 @@ def orders(
         typer.echo(f"there are more orders than the limit of {limit}", err=True)
 
 
-def _show_all_orders(pair: str | None, limit: int, after: str, node: str, patience: float, as_json: bool) -> None:
+def _show_all_orders(pair: str | None, limit: int, after: str, node: str, timeout: float, as_json: bool) -> None:
     async def job(client: AsyncClient) -> tuple[Page[OrderState[Decimal]], Pairs]:
         return await client.open_orders(pair, limit=limit, after=after), await client.pairs()
 
-    page, pairs = run(node, job, patience=patience, as_json=as_json)
+    page, pairs = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json({"orders": page, "next": page.next})
         return

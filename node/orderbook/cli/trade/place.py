@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 
 import typer
 
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.options import Key, PairArgument, TraderName, new_key
 from orderbook.cli.framework.order_text import print_events
 from orderbook.client.async_client import AsyncClient
@@ -52,7 +52,7 @@ def place(
     trail_bps: Annotated[int | None, typer.Option(help="As --trail, in basis points.", min=1, max=9999)] = None,
     key: Key = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Place an order.
@@ -82,7 +82,7 @@ def place(
             client_order_id=client_id or "", id=id, trader=trader or "", key=key or new_key(),
         )  # fmt: skip
 
-    found, result = run(node, job, patience=patience, as_json=as_json)
+    found, result = run(node, job, timeout=timeout, as_json=as_json)
     print_events(result, {pair: found}, as_json)
 
 
@@ -101,7 +101,7 @@ def oco(
     list_id: Annotated[str, typer.Option(help="A further client order id that both orders share.")] = "",
     key: Key = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Place a limit order and a stop, of which one cancels the other.
@@ -118,7 +118,7 @@ def oco(
             client_order_id=client_id or "", client_list_id=list_id, trader=trader or "", key=key or new_key(),
         )  # fmt: skip
 
-    found, result = run(node, job, patience=patience, as_json=as_json)
+    found, result = run(node, job, timeout=timeout, as_json=as_json)
     print_events(result, {pair: found}, as_json)
 
 

@@ -10,7 +10,7 @@ import typer
 
 from orderbook.book import Assets, Balances
 from orderbook.book.messages.constants import MAX_AMOUNT
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.options import TraderName
 from orderbook.cli.framework.tables import PlainTable, print_json, print_result, show
 from orderbook.cli.venue.traders import confirm_new_account, warn_if_unknown
@@ -31,7 +31,7 @@ Reason = Annotated[str, typer.Option(help="Text for the record. The trader can r
 
 
 def balances(
-    trader: TraderName = None, node: Nodes = DEFAULT_NODES, patience: Patience = 15.0, as_json: AsJson = False
+    trader: TraderName = None, node: Nodes = DEFAULT_NODES, timeout: Timeout = 15.0, as_json: AsJson = False
 ) -> None:
     """Show the balances of a trader. The fees of the venue belong to the trader @fees.
 
@@ -46,7 +46,7 @@ def balances(
             await warn_if_unknown(client, trader)
         return list((await client.balances(trader=trader or "")).values())
 
-    rows = run(node, job, patience=patience, as_json=as_json)
+    rows = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json({"balances": rows})
         return
@@ -65,7 +65,7 @@ def deposit(
     reason: Reason = "",
     new_account: NewAccount = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Add an amount to the balance of a trader. Without --reference, each call is a new payment.
@@ -81,8 +81,8 @@ def deposit(
         return client.deposit(trader, amount, asset, reference=reference, time_ms=time_ms, reason=reason)
 
     if not new_account:
-        confirm_new_account(trader, node, patience, as_json)
-    _transfer(send, node, patience, as_json)
+        confirm_new_account(trader, node, timeout, as_json)
+    _transfer(send, node, timeout, as_json)
 
 
 def withdraw(
@@ -93,7 +93,7 @@ def withdraw(
     time_ms: Time = None,
     reason: Reason = "",
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Request a withdrawal, which holds an amount of the free balance of a trader.
@@ -108,7 +108,7 @@ def withdraw(
     def send(client: AsyncClient) -> Awaitable[Transfer]:
         return client.request_withdrawal(trader, amount, asset, reference=reference, time_ms=time_ms, reason=reason)
 
-    _transfer(send, node, patience, as_json)
+    _transfer(send, node, timeout, as_json)
 
 
 def withdrawals(
@@ -117,7 +117,7 @@ def withdrawals(
     void: Annotated[str | None, typer.Option(metavar="REFERENCE", help="Free its amount: it is never paid.")] = None,
     reason: Reason = "",
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the open requests for withdrawals, or settle or void one.
@@ -131,11 +131,11 @@ def withdrawals(
     if (settle is not None) + (void is not None) + bool(trader) > 1:
         raise typer.BadParameter("use only one of --settle, --void and --trader")
     if settle is not None:
-        _transfer(lambda client: client.settle_withdrawal(settle, reason=reason), node, patience, as_json)
+        _transfer(lambda client: client.settle_withdrawal(settle, reason=reason), node, timeout, as_json)
     elif void is not None:
-        _transfer(lambda client: client.void_withdrawal(void, reason=reason), node, patience, as_json)
+        _transfer(lambda client: client.void_withdrawal(void, reason=reason), node, timeout, as_json)
     else:
-        rows = run(node, lambda client: client.withdrawals(trader=trader), patience=patience, as_json=as_json)
+        rows = run(node, lambda client: client.withdrawals(trader=trader), timeout=timeout, as_json=as_json)
         _print_withdrawals(rows, as_json)
 
 
@@ -149,7 +149,7 @@ def move(
     time_ms: Time = None,
     new_account: NewAccount = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Move an amount from the free balance of one trader to another.
@@ -166,8 +166,8 @@ def move(
         return client.move([movement], reason=reason, reference=reference, time_ms=time_ms)
 
     if not new_account:
-        confirm_new_account(to_trader, node, patience, as_json)
-    _transfer(send, node, patience, as_json)
+        confirm_new_account(to_trader, node, timeout, as_json)
+    _transfer(send, node, timeout, as_json)
 
 
 def transfer(
@@ -176,7 +176,7 @@ def transfer(
         float | None, typer.Option(metavar="SECONDS", help="Wait until it is a payable withdrawal, or fail.", min=0)
     ] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Show the state of a transfer.
@@ -201,7 +201,7 @@ def transfer(
             )
         return found
 
-    found = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, timeout=timeout, as_json=as_json)
     text = f"{found.type} {found.reference}: {found.status}"
     if request := found.withdrawal:
         payable = "payable" if request.payable else "frozen" if request.frozen else "not payable"
@@ -212,7 +212,7 @@ def transfer(
 def assets(
     define: Annotated[str | None, typer.Option(metavar="NAME:DECIMALS", help="Define an asset first.")] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the assets and their supply, or define one.
@@ -236,7 +236,7 @@ def assets(
             await client.define_asset(*wanted, small_supply=True)  # ``parse_asset`` has demanded the confirmation
         return list(await _query_accounts(client, Assets()))
 
-    found = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, timeout=timeout, as_json=as_json)
     units = Listing(decimals={one.asset: one.decimals for one in found}).assets
     rows = [
         one._asdict() | {"supply": units[one.asset].times(one.supply), "max_supply": units[one.asset].times(MAX_AMOUNT)}
@@ -258,12 +258,12 @@ async def _query_accounts(client: AsyncClient, query: Assets | Balances) -> Any:
     return found
 
 
-def _transfer(send: Callable[[AsyncClient], Awaitable[Transfer]], node: str, patience: float, as_json: bool) -> None:
+def _transfer(send: Callable[[AsyncClient], Awaitable[Transfer]], node: str, timeout: float, as_json: bool) -> None:
     async def job(client: AsyncClient) -> Transfer:
         await _query_accounts(client, Assets())
         return await send(client)
 
-    done = run(node, job, patience=patience, as_json=as_json)
+    done = run(node, job, timeout=timeout, as_json=as_json)
     print_result(done, f"{done.type} {done.reference}: {'' if done.is_new else 'already '}{done.status}", as_json)
 
 

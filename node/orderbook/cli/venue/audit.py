@@ -8,7 +8,7 @@ from typing import Annotated, Any
 import typer
 
 from orderbook.book.messages.constants import MAX_INTEGER
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.options import LastDay, OnlyDay, Zone, period_of
 from orderbook.cli.framework.tables import PlainTable, print_json, show
 from orderbook.client.async_client import AsyncClient
@@ -30,7 +30,7 @@ def audit(
     zone: Zone = "UTC",
     limit: Annotated[int | None, typer.Option(help="Show at most this many records.", min=1)] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Show the changes of the venue and the group, with their authors.
@@ -49,7 +49,7 @@ def audit(
     async def job(client: AsyncClient) -> list[AuditRecord]:
         return await client.audit_trail(principal=principal, event=event, trader=trader, **wanted)
 
-    records = run(node, job, patience=patience, as_json=as_json)
+    records = run(node, job, timeout=timeout, as_json=as_json)
     if as_json:
         print_json({"records": records})
         return

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from orderbook.book import MailboxView
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.tables import PlainTable, print_json, print_result, printable, show
 
 
@@ -17,7 +17,7 @@ def mailboxes(
         str | None, typer.Option(metavar="NAME", help="Remove this mailbox of the trader. It must not be attached.")
     ] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the mailboxes, which keep the numbers and messages of FIX sessions, or drop one.
@@ -30,11 +30,11 @@ def mailboxes(
     Example: orderbook admin mailboxes bob --drop DESK1
     """
     if drop is None:
-        _print(run(node, lambda client: client.mailboxes(trader), patience=patience, as_json=as_json), as_json)
+        _print(run(node, lambda client: client.mailboxes(trader), timeout=timeout, as_json=as_json), as_json)
     elif not trader:
         raise typer.BadParameter("--drop needs the trader of the mailbox")
     else:
-        run(node, lambda client: client.drop_mailbox(drop, trader), patience=patience, as_json=as_json)
+        run(node, lambda client: client.drop_mailbox(drop, trader), timeout=timeout, as_json=as_json)
         print_result({"trader": trader, "dropped": drop}, printable(f"dropped the mailbox {drop} of {trader}"), as_json)
 
 

@@ -15,7 +15,7 @@ from orderbook.cli.framework.connection import (
     DEFAULT_NODES,
     AsJson,
     Nodes,
-    Patience,
+    Timeout,
     fail,
     parse_nodes,
     run,
@@ -71,7 +71,7 @@ def open_account(
     nodes_url: NodesUrl = None,
     existing: Existing = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Open an account, and print a shell script with all that its trader needs.
@@ -95,7 +95,7 @@ def open_account(
     if signing_key or gateway is None:
         token = new_token(signing_key, trader, "trader", ttl, audience) if signing_key else None
         nodes = NodeAccess(nodes_url or ",".join(parse_nodes(node)), ca, own.server_name, token)
-    open_with(trader, nodes, gateway, existing, node, patience, as_json)
+    open_with(trader, nodes, gateway, existing, node, timeout, as_json)
 
 
 def _is_typed(context: typer.Context, option: str) -> bool:
@@ -110,7 +110,7 @@ def open_with(
     gateway: GatewayAccess | None,
     existing: bool,
     node: str,
-    patience: float,
+    timeout: float,
     as_json: bool,
 ) -> None:
     """Open the account at ``node``, store the API key, and print the result.
@@ -122,11 +122,11 @@ def open_with(
     if nodes is not None and nodes.token:  # the nodes must accept it before anything changes
         own = used_credentials()
         use_credentials(ClientCredentials(nodes.token, tls=own.tls, server_name=own.server_name))
-        run(node, lambda client: client.pairs(), patience=patience, as_json=as_json)
+        run(node, lambda client: client.pairs(), timeout=timeout, as_json=as_json)
         use_credentials(own)
     if gateway is not None and not existing:  # the key of a closed account would open the new one
         api_keys.require_no_keys(gateway.keys, trader)
-    if not run(node, lambda client: client.open_account(trader), patience=patience, as_json=as_json) and not existing:
+    if not run(node, lambda client: client.open_account(trader), timeout=timeout, as_json=as_json) and not existing:
         message = f"{trader!r} already has an account; to create more credentials for it, add --existing"
         fail(ApiRejected(409, {"code": "account_exists", "message": message}), as_json=as_json)
     typer.echo(f"the account of {trader!r} is open", err=True)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_REJECTED, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_REJECTED, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.options import Day, LastDay, TraderName, Weak, Zone
 from orderbook.cli.framework.tables import PlainTable, print_json, printable, show
 from orderbook.client.async_client import AsyncClient
@@ -32,7 +32,7 @@ def statement(
     lines: Annotated[bool, typer.Option(help="List each trade and transfer.")] = True,
     weak: Weak = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_csv: AsCsv = False,
     as_json: AsJson = False,
 ) -> None:
@@ -49,7 +49,7 @@ def statement(
         )
 
     _check_format(as_csv, as_json)
-    found = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, timeout=timeout, as_json=as_json)
     tables = [(f"Balances of {found.trader}", _BALANCES, found.balances), ("Trades and transfers", _LINES, found.lines)]
     _print(found, tables if lines else tables[:1], as_csv, as_json)
 
@@ -60,7 +60,7 @@ def report(
     zone: Zone = "UTC",
     weak: Weak = False,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_csv: AsCsv = False,
     as_json: AsJson = False,
 ) -> None:
@@ -75,7 +75,7 @@ def report(
         return await client.report(day, last_day, zone=zone, consistency="weak" if weak else "strong")
 
     _check_format(as_csv, as_json)
-    found = run(node, job, patience=patience, as_json=as_json)
+    found = run(node, job, timeout=timeout, as_json=as_json)
     money = ("Supply", _SUPPLY, found.supply), ("Fee account", _BALANCES, found.fee_account)
     _print(found, [("Pairs", _PAIRS, found.pairs), *money], as_csv, as_json)
 

@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from orderbook.book import Suspended
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, run
 from orderbook.cli.framework.tables import print_result
 from orderbook.cli.venue.traders import warn_if_unknown
 from orderbook.client.async_client import AsyncClient
@@ -26,7 +26,7 @@ def suspend(
         bool | None, typer.Option(help="Also reject its new withdrawals, and hold back open ones.", show_default=False)
     ] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Reject the new orders and amendments of a trader.
@@ -43,7 +43,7 @@ def suspend(
         await warn_if_unknown(client, trader)
         return await client.suspend(trader, cancel=cancel, reason=reason, freeze_withdrawals=freeze_withdrawals)
 
-    result = run(node, job, patience=patience, as_json=as_json)
+    result = run(node, job, timeout=timeout, as_json=as_json)
     is_frozen = any(isinstance(event, Suspended) and event.freeze_withdrawals for event in result.events)
     text = f"suspended {trader}" + (" and cancelled its orders" if cancel else "")
     text += "; its withdrawals are frozen" if is_frozen else "; it can still withdraw"
@@ -53,7 +53,7 @@ def suspend(
 def reinstate(
     trader: Annotated[str, typer.Argument(help="Name of the trader.")],
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """End the suspension of a trader.
@@ -62,7 +62,7 @@ def reinstate(
 
     Example: orderbook admin reinstate bob
     """
-    result = run(node, lambda client: client.reinstate(trader), patience=patience, as_json=as_json)
+    result = run(node, lambda client: client.reinstate(trader), timeout=timeout, as_json=as_json)
     print_result(result, f"reinstated {trader}", as_json)
 
 
@@ -70,7 +70,7 @@ def revoke(
     name: Annotated[str, typer.Argument(help="The subject of the tokens: a trader, a wallet or any other name.")],
     wait: Annotated[bool, typer.Option(help="Wait until new tokens of this name are valid.")] = True,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """Revoke all tokens of a name that were issued until now, and end their streams.
@@ -89,7 +89,7 @@ def revoke(
         await warn_if_unknown(client, name, "That is normal for a name that is not a trader.")
         return await client.revoke(name)
 
-    valid_from_ms = run(node, job, patience=patience, as_json=as_json)
+    valid_from_ms = run(node, job, timeout=timeout, as_json=as_json)
     moment = datetime.fromtimestamp(valid_from_ms // 1000, UTC).isoformat()
     text = f"revoked the tokens of {name}, but not its API keys; tokens that are issued from {moment} on are valid"
     print_result({"name": name, "valid_from_ms": valid_from_ms}, text, as_json)

@@ -11,7 +11,7 @@ import typer
 
 from orderbook.book import Suspension
 from orderbook.book.messages.queries import MAX_PAGE
-from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Patience, fail, run
+from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, fail, run
 from orderbook.cli.framework.options import After
 from orderbook.cli.framework.tables import PlainTable, print_json, print_next, print_result, printable, show
 from orderbook.client.async_client import AsyncClient
@@ -29,7 +29,7 @@ def traders(
     after: After = "",
     close: Annotated[str | None, typer.Option(metavar="NAME", help="Close this account, which must be empty.")] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: AsJson = False,
 ) -> None:
     """List the traders with their balances and suspensions, or close an account.
@@ -45,18 +45,18 @@ def traders(
         return await client.traders(prefix, suspended=suspended, asset=asset, limit=limit, after=after)
 
     if close is None:
-        _print_traders(run(node, job, patience=patience, as_json=as_json), as_json)
+        _print_traders(run(node, job, timeout=timeout, as_json=as_json), as_json)
     elif prefix or suspended or asset or after:
         raise typer.BadParameter("--close takes one name, and no prefix, --suspended, --asset or --after")
-    elif run(node, lambda client: client.close_account(close), patience=patience, as_json=as_json):
+    elif run(node, lambda client: client.close_account(close), timeout=timeout, as_json=as_json):
         print_result({"closed": close}, f"closed the account of {close}", as_json)
     else:
         fail(_unknown_account(f"{close} has no account"), as_json=as_json)
 
 
-def confirm_new_account(trader: str, node: str, patience: float, as_json: bool) -> None:
+def confirm_new_account(trader: str, node: str, timeout: float, as_json: bool) -> None:
     """Return if the trader has an account, or if the user confirms the name on a terminal. Otherwise exit with 1."""
-    doubt = run(node, lambda client: _doubt_about(client, trader), patience=patience, as_json=as_json)
+    doubt = run(node, lambda client: _doubt_about(client, trader), timeout=timeout, as_json=as_json)
     if doubt is None:
         return
     if as_json or not _is_interactive():

@@ -13,7 +13,7 @@ import typer
 from rich.console import Console, RenderableType
 
 from orderbook.book import Fill, Fills, Side
-from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_REJECTED, Nodes, Patience, run, used_credentials
+from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_REJECTED, Nodes, Timeout, run, used_credentials
 from orderbook.cli.framework.options import PairArgument
 from orderbook.cli.framework.tables import print_json, printable, time_of
 from orderbook.cli.watch.group_view import GroupView
@@ -36,7 +36,7 @@ def watch(
     depth: Annotated[int, typer.Option(help="Price levels per side.", min=1, max=100)] = 10,
     seconds: Annotated[float | None, typer.Option(help="Duration; by default until Ctrl-C.", min=0)] = None,
     node: Nodes = DEFAULT_NODES,
-    patience: Patience = 15.0,
+    timeout: Timeout = 15.0,
     as_json: Annotated[
         bool, typer.Option("--json", help="Print one JSON object per fill, book change and leader change.")
     ] = False,
@@ -45,7 +45,7 @@ def watch(
 
     If the output is not a terminal, print one line for each trade, change of the best price and change of the leader.
 
-    If a node fails, the command continues with another one. Without a terminal, it exits after --patience if
+    If a node fails, the command continues with another one. Without a terminal, it exits after --timeout if
     no node is available.
 
     Exit codes: 0 done, 1 rejected, 2 unknown pair or invalid arguments, 3 unavailable.
@@ -56,13 +56,13 @@ def watch(
     async def job(client: AsyncClient) -> None:
         found = await client.pair(pair, consistency="weak")
         await client.status()  # finds the other nodes of a local group
-        watcher = Watcher(client, MarketView(pair, found.tick, found.lot, depth), patience)
+        watcher = Watcher(client, MarketView(pair, found.tick, found.lot, depth), timeout)
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await watcher.run(as_json=as_json)
 
     try:
-        run(node, job, patience=patience, as_json=as_json)
+        run(node, job, timeout=timeout, as_json=as_json)
     except SubscriptionRejected as error:
         typer.echo(f"Error: {error}", err=True)
         raise typer.Exit(EXIT_REJECTED) from error
@@ -73,9 +73,9 @@ def watch(
 class Watcher:
     """Follows the book and the fills of a pair, and the status of each node."""
 
-    def __init__(self, client: AsyncClient, market: MarketView, patience: float) -> None:
+    def __init__(self, client: AsyncClient, market: MarketView, timeout: float) -> None:
         self._client = client
-        self._patience = patience
+        self._timeout = timeout
         self._market = market
         self._group = GroupView()
         self._screen = MarketScreen(market, self._group)
@@ -120,7 +120,7 @@ class Watcher:
     async def _follow_connections(self) -> None:
         """Report when no node serves the feeds for a second, and when one does again. Raises Unavailable."""
         now = time.monotonic
-        patience = max(self._patience, ANSWER_SECONDS)  # leave time to connect to another node
+        timeout = max(self._timeout, ANSWER_SECONDS)  # leave time to connect to another node
         reported, served_at = True, now()
         while True:
             live = all(feed.live for feed in self._feeds)
@@ -130,13 +130,13 @@ class Watcher:
             if live != reported and (live or unserved >= ANSWER_SECONDS):
                 reported = live
                 self._on_live(live)
-            if unserved >= patience:
+            if unserved >= timeout:
                 raise Unreachable(dict.fromkeys(self._client.nodes, "no connection to its streams"), "")
             await asyncio.sleep(POLL_SECONDS)
 
     async def _follow_node(self, address: str) -> None:
         credentials = used_credentials()
-        async with AsyncClient(address, credentials=credentials, attempt_timeout=ANSWER_SECONDS, patience=0) as client:
+        async with AsyncClient(address, credentials=credentials, attempt_timeout=ANSWER_SECONDS, timeout=0) as client:
             while True:
                 try:
                     answer = await client.request("GET", "/v1/group")

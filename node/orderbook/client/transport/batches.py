@@ -1,7 +1,7 @@
 """Commands that are sent in the same iteration of the event loop travel as one batch, in a session.
 
 Up to 64 batches are in flight. The session repeats a batch, at any node, until the group has answered it. If no answer
-arrives for ``patience`` seconds, the session is given up, so that no order is sent long after its caller has moved on.
+arrives for ``timeout`` seconds, the session is given up, so that no order is sent long after its caller has moved on.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class Batches:
         runtime: Runtime,
         stream: OrderStream,
         new_session: Callable[[], SessionClient],
-        patience: float,
+        timeout: float,
         tracer: Tracer | None,
         read: Callable[[BatchAnswer, int], list[Any]] | None = None,
     ) -> None:
@@ -73,7 +73,7 @@ class Batches:
         self._stream = stream
         self._new_session = new_session
         self._session = new_session()
-        self._patience = patience
+        self._timeout = timeout
         self._tracer = tracer
         self._read = read or results_of
         self._span: Span | None = None  # of the next batch
@@ -165,7 +165,7 @@ class Batches:
         if not self._in_flight:
             self._progress_at = self._runtime.monotonic()
         if self._watch is None:
-            self._watch = self._runtime.call_later(self._patience, self._check_progress)
+            self._watch = self._runtime.call_later(self._timeout, self._check_progress)
         self._in_flight += 1
         self._session.submit(len(slots), body, done, span.context if span is not None else None)
 
@@ -182,7 +182,7 @@ class Batches:
         self._watch = None
         if not self._in_flight:
             return
-        left = self._progress_at + self._patience - self._runtime.monotonic()
+        left = self._progress_at + self._timeout - self._runtime.monotonic()
         if left > 0:
             self._watch = self._runtime.call_later(left, self._check_progress)
             return
@@ -196,7 +196,7 @@ class Batches:
         cause = Unreachable(self._stream.problems or {self._stream.address: "no answer"}, self._stream.reason)
         if isinstance(error, Unavailable):
             return cause
-        return OutcomeUnknown(f"no answer within {self._patience:g} s; the command may have been executed. {cause}")
+        return OutcomeUnknown(f"no answer within {self._timeout:g} s; the command may have been executed. {cause}")
 
 
 def results_of(answer: BatchAnswer, commands: int) -> list[CommandResult[int]]:

@@ -5,10 +5,10 @@ it has not received, and drops what it already has.
 
 It raises an error only if events may be missing:
 
-- ``Gap``: all nodes have dropped the next events, or those that may still have them are unreachable for ``patience``
+- ``Gap``: all nodes have dropped the next events, or those that may still have them are unreachable for ``timeout``
   seconds.
 - ``Reset``: the group was recovered and has a new incarnation.
-- ``SubscriptionRejected``: all nodes reject the subscription, or the next frame is unreadable for ``patience`` seconds.
+- ``SubscriptionRejected``: all nodes reject the subscription, or the next frame is unreadable for ``timeout`` seconds.
   This ends the feed.
 
 A feed of events passes on the kinds of events that a later version has added, unless it is ``known_only``. A feed of
@@ -111,7 +111,7 @@ class Feed(Generic[T]):
         trader: str | None = None,
         audit: bool = False,
         known_only: bool = False,
-        patience: float = 10.0,
+        timeout: float = 10.0,
         ahead: int = 10_000,
     ) -> None:
         self.statistics = FeedReaderStatistics()
@@ -125,7 +125,7 @@ class Feed(Generic[T]):
         self._trader = trader
         self._audit = audit
         self._known_only = known_only or kind is FeedKind.FILLS
-        self._patience = patience
+        self._timeout = timeout
         self._ahead = ahead
 
         # What to request next. _next is None for the next event of the group, or for a snapshot of the book.
@@ -358,14 +358,14 @@ class Feed(Generic[T]):
     # --- missing events -----------------------------------------------------------------------------------------------
 
     def _check_gap(self) -> None:
-        """If all nodes report a gap, or ``patience`` runs out, continue at the node with the oldest events."""
+        """If all nodes report a gap, or ``timeout`` runs out, continue at the node with the oldest events."""
         if self._oldest_at:  # this node did not answer
             self._gaps.pop(self._oldest_at, None)
             self._oldest_at = ""
         if not self._gaps or self._next is None:
             return
         is_everywhere = all(address in self._gaps for address in self._source.addresses)
-        if is_everywhere or self._runtime.monotonic() - self._gap_since >= self._patience:
+        if is_everywhere or self._runtime.monotonic() - self._gap_since >= self._timeout:
             if self._kind is FeedKind.BOOK:
                 self._next = None  # new snapshots replace the missing changes
                 self._gaps.clear()
@@ -377,17 +377,17 @@ class Feed(Generic[T]):
         self._put(error, first)
 
     def _on_rejected(self, address: str, rejection: SubscriptionRejected) -> None:
-        """End the feed if all nodes reject it. Retry an unknown pair for ``patience`` seconds; it may be new."""
+        """End the feed if all nodes reject it. Retry an unknown pair for ``timeout`` seconds; it may be new."""
         now = self._runtime.monotonic()
         if not self._rejected_by:
             self._rejected_since = now
         self._rejected_by[address] = None
-        may_change = rejection.code == UNKNOWN_PAIR and now - self._rejected_since < self._patience
+        may_change = rejection.code == UNKNOWN_PAIR and now - self._rejected_since < self._timeout
         if not may_change and all(other in self._rejected_by for other in self._source.addresses):
             self._end_with(rejection)
 
     def _on_unreadable(self, address: str, error: Exception) -> None:
-        """Let the feed try the other nodes, which may have another version. End it after ``patience`` seconds."""
+        """Let the feed try the other nodes, which may have another version. End it after ``timeout`` seconds."""
         self.statistics.malformed += 1
         if self._kind is not FeedKind.BOOK and self._items and (after := self._items[-1][1]) is not None:
             self._advance(after)  # the first events of the frame may have been readable, and must not be repeated
@@ -395,7 +395,7 @@ class Feed(Generic[T]):
         now = self._runtime.monotonic()
         if self._unreadable is None or self._unreadable[0] != self._next:
             self._unreadable = self._next, now
-        if now - self._unreadable[1] >= self._patience:
+        if now - self._unreadable[1] >= self._timeout:
             self._end_with(SubscriptionRejected(INCOMPATIBLE, problem))
 
     def _end_with(self, rejection: SubscriptionRejected) -> None:

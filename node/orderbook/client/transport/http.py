@@ -3,7 +3,7 @@
 A request goes to the node that answered last. If this node is down, not ready, or not the leader where one is needed,
 the request goes to another one.
 
-A request is retried for up to ``patience`` seconds if that is safe. Retrying a read is always safe. Orders and other
+A request is retried for up to ``timeout`` seconds if that is safe. Retrying a read is always safe. Orders and other
 changes have an idempotency key, so the group executes them once, however often they arrive. The few changes without a
 key are retried only if they were not executed.
 
@@ -70,7 +70,7 @@ class _NotExecuted(Exception):
 class HttpConnection:
     """Sends requests to the nodes at ``addresses``, which are URLs.
 
-    patience: the time in seconds after which a request is not retried any more.
+    timeout: the time in seconds after which a request is not retried any more.
     attempt_timeout: the time in seconds to wait for the answer of one node.
     answer_bytes: the maximum size of an answer. A read with a larger one raises ApiRejected.
 
@@ -85,7 +85,7 @@ class HttpConnection:
         credentials: ClientCredentials = ANONYMOUS,
         *,
         attempt_timeout: float = 5.0,
-        patience: float = 15.0,
+        timeout: float = 15.0,
         answer_bytes: int = ANSWER_BYTES,
     ) -> None:
         if not addresses:
@@ -93,7 +93,7 @@ class HttpConnection:
         self.addresses = [address.rstrip("/") for address in addresses]
         self.address = self.addresses[0]
         self.node_version = ""
-        self.patience = patience
+        self.timeout = timeout
         self._runtime = runtime
         self._http = http
         self._credentials = credentials
@@ -110,7 +110,7 @@ class HttpConnection:
         key: str | None = None,
         address: str | None = None,
         attempt_timeout: float | None = None,
-        patience: float | None = None,
+        timeout: float | None = None,
     ) -> Document:
         """Send a request and return the JSON document of the answer.
 
@@ -122,7 +122,7 @@ class HttpConnection:
         """
         checked = None if key is None else checked_key(key)
         request = _Request(method, path, query or {}, body, checked, attempt_timeout or self._attempt_timeout)
-        return await self._send_with_retries(request, address, self.patience if patience is None else patience)
+        return await self._send_with_retries(request, address, self.timeout if timeout is None else timeout)
 
     @contextmanager
     def reading(self, failure: type[GroupError] = GroupError) -> Iterator[None]:
@@ -132,9 +132,9 @@ class HttpConnection:
         except (ValueError, TypeError, LookupError) as error:
             raise failure(unreadable(error, self.node_version)) from error
 
-    async def _send_with_retries(self, request: _Request, address: str | None, patience: float) -> Document:
-        """Try the nodes in turn, or only ``address``, while that is safe and ``patience`` lasts."""
-        until = self._runtime.monotonic() + patience
+    async def _send_with_retries(self, request: _Request, address: str | None, timeout: float) -> Document:
+        """Try the nodes in turn, or only ``address``, while that is safe and ``timeout`` lasts."""
+        until = self._runtime.monotonic() + timeout
         backoff = Backoff(self._runtime.random)
         node = address or self.address
         nodes = 1 if address is not None else len(self.addresses)

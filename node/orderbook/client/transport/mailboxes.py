@@ -33,7 +33,7 @@ from raftgroup.sessions.client import SessionClient
 
 TIMEOUT_MS = 5000  # after the death of a gateway, its mailboxes are in use for so long
 PING_SECONDS = 1.0  # a node without power must be noticed within that timeout
-PATIENCE_SECONDS = 10.0
+TIMEOUT_SECONDS = 10.0
 REPLY_SECONDS = 2.5
 RETRY_SECONDS = 0.05  # of a read at a node that is behind
 
@@ -56,10 +56,10 @@ class MailboxSession:
         self.closed = False
         self._stream = stream
         self._runtime = runtime
-        self._batches = Batches(runtime, stream, session, PATIENCE_SECONDS, None, _first_events)
+        self._batches = Batches(runtime, stream, session, TIMEOUT_SECONDS, None, _first_events)
         self._failure: BaseException | None = None
         self._reads: set[asyncio.Future[Any]] = set()
-        self._watch = runtime.call_later(PATIENCE_SECONDS, self._check_contact, 0)
+        self._watch = runtime.call_later(TIMEOUT_SECONDS, self._check_contact, 0)
 
     def send(self, commands: Sequence[Command]) -> asyncio.Future[list[Answer]]:
         """Send up to 1,000 ``Attach``, ``Deliver`` and ``Append`` in one batch, after all earlier ones.
@@ -124,7 +124,7 @@ class MailboxSession:
         """Even an idle session has answers, to its keep-alives."""
         if self._stream.answers == earlier_answers:
             self._fail(Unavailable("not_online"))
-        self._watch = self._runtime.call_later(PATIENCE_SECONDS, self._check_contact, self._stream.answers)
+        self._watch = self._runtime.call_later(TIMEOUT_SECONDS, self._check_contact, self._stream.answers)
 
     def _fail(self, error: GroupError) -> None:
         self._failure = self._failure or error

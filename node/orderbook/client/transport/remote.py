@@ -44,7 +44,7 @@ class Settings(NamedTuple):
 
     nodes: list[str]
     credentials: ClientCredentials
-    patience: float
+    timeout: float
     attempt_timeout: float
     cancel_on_disconnect: bool
     session_timeout_ms: int
@@ -79,7 +79,7 @@ class Remote:
             settings.nodes,
             settings.credentials,
             attempt_timeout=settings.attempt_timeout,
-            patience=settings.patience,
+            timeout=settings.timeout,
             answer_bytes=settings.answer_bytes,
         )
 
@@ -101,7 +101,7 @@ class Remote:
         if self._batches is None or self._is_closed or self._failure is not None:
             settings, stream = self.settings, self._order_stream()
             # Leave a silent node while there is still time for another one.
-            stream.reply_seconds = min(stream.reply_seconds, max(settings.attempt_timeout, settings.patience / 2))
+            stream.reply_seconds = min(stream.reply_seconds, max(settings.attempt_timeout, settings.timeout / 2))
             new_session = partial(
                 SessionClient,
                 self._runtime,
@@ -236,7 +236,7 @@ class Remote:
 
     @property
     def _longest_wait(self) -> float:
-        return max(self.settings.patience, self.settings.attempt_timeout)
+        return max(self.settings.timeout, self.settings.attempt_timeout)
 
     async def _execute_with_key(self, request: routes.Request, key: str) -> list[CommandResult[int]]:
         method, path, parameters, body = request

@@ -141,7 +141,7 @@ _OF_ACCOUNTS = {
     "transfers": "the transfers",
     "withdrawal": "the open request",
     "withdrawals": "the open requests",
-    "violations": "each describes a law that does not hold",
+    "violations": "each describes an invariant that does not hold",
     "traders": "the traders, by name",
     "suspension": "null unless the trader is suspended",
     "freeze_withdrawals": "new withdrawals are rejected, and open ones are not payable",

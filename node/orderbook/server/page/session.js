@@ -3,7 +3,7 @@
 import { parseExact } from "./decimals.js";
 
 const ANSWER_MS = 4000;
-const PATIENCE_MS = 12_000; // an order without an answer is not placed after this time, because the market has moved
+const TIMEOUT_MS = 12_000; // an order without an answer is not placed after this time, because the market has moved
 const REPEAT_MS = 200;
 const BUSY_MS = 1000; // as Retry-After says
 const KEY_KEPT_MS = 3_600_000; // by default, the group keeps idempotency keys for a day
@@ -122,13 +122,13 @@ export class Session {
   }
 
   /** Execute a command at most once. Without an answer, it is repeated with the same idempotency key, at one node after
-   *  the other. After PATIENCE_MS, `late()` is called. Then the cancellation of one order is repeated until a node answers.
+   *  the other. After TIMEOUT_MS, `late()` is called. Then the cancellation of one order is repeated until a node answers.
    *  Any other command is no longer executed, and this only finds out whether it was.
    *  Throws ApiError, Unreachable, TooLate, OutcomeUnknown. */
   async execute(method, path, body, late) {
     const command = { method, path, body, key: randomKey(), token: this.token, until: Date.now() + KEY_KEPT_MS };
     try {
-      return await this.repeat({ ...command, until: Date.now() + PATIENCE_MS });
+      return await this.repeat({ ...command, until: Date.now() + TIMEOUT_MS });
     } catch (error) {
       if (!(error instanceof Unanswered)) throw error;
     }

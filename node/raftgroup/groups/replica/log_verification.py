@@ -139,7 +139,7 @@ def marks_in(entries: Iterable[Entry]) -> dict[int, int]:
 class LogVerification:
     """Collects the answers of the other members after a restart.
 
-    ``take_part`` is called once: after the answer of a leader, after the answers of all ``others``, or ``patience``
+    ``take_part`` is called once: after the answer of a leader, after the answers of all ``others``, or ``timeout``
     seconds after the first answer. If an answer shows that the log lacks entries, ``withdraw`` is called, even after
     ``take_part``. ``leave`` follows as soon as a leader answers, because only a leader can replace this member.
     """
@@ -149,7 +149,7 @@ class LogVerification:
         runtime: Runtime,
         node: RawNode,
         others: Iterable[str],
-        patience: float,
+        timeout: float,
         take_part: Callable[[], None],
         withdraw: Callable[[], None],
         leave: Callable[[], None],
@@ -158,7 +158,7 @@ class LogVerification:
         self._runtime = runtime
         self._node = node
         self._unanswered = set(others)
-        self._patience = patience
+        self._timeout = timeout
         self._take_part = take_part
         self._withdraw = withdraw
         self._leave = leave
@@ -201,7 +201,7 @@ class LogVerification:
         if known.term or not self._unanswered:
             self._begin()
         elif self._timer is None:
-            self._timer = self._runtime.call_later(self._patience, self._begin)
+            self._timer = self._runtime.call_later(self._timeout, self._begin)
 
     def stop(self) -> None:
         if self._timer is not None:

@@ -12,10 +12,10 @@ from logging.handlers import BufferingHandler
 from binance_common.configuration import ConfigurationRestAPI, ConfigurationWebSocketAPI, ConfigurationWebSocketStreams
 from binance_common.errors import BadRequestError, NetworkError, ServerError
 from binance_sdk_spot.spot import Spot
-from harness import API_KEY, API_SECRET, ED25519_KEY, PATIENCE_MS, PRIVATE_KEY, lots, must_stop, report
+from harness import API_KEY, API_SECRET, ED25519_KEY, PRIVATE_KEY, TIMEOUT_MS, lots, must_stop, report
 
 client = Spot(
-    ConfigurationRestAPI(API_KEY, API_SECRET, base_path="http://127.0.0.1:8480", timeout=PATIENCE_MS),
+    ConfigurationRestAPI(API_KEY, API_SECRET, base_path="http://127.0.0.1:8480", timeout=TIMEOUT_MS),
     ConfigurationWebSocketAPI(ED25519_KEY, private_key=PRIVATE_KEY, stream_url="ws://127.0.0.1:8480/ws-api/v3"),
     ConfigurationWebSocketStreams(stream_url="ws://127.0.0.1:8480"),
 )

@@ -10,7 +10,7 @@ from pathlib import Path
 HERE = Path(__file__).parent
 API_KEY, API_SECRET, ED25519_KEY = (os.environ[name] for name in ("API_KEY", "API_SECRET", "ED25519_KEY"))
 PRIVATE_KEY = Path("ed25519.pem").read_text()
-PATIENCE_MS = 60_000  # a busy machine can stall
+TIMEOUT_MS = 60_000  # a busy machine can stall
 
 
 def redirected(value):
@@ -24,7 +24,7 @@ def ccxt_config():
     import ccxt.pro
 
     exchange = ccxt.pro.binance()
-    patient = {"urls": redirected(exchange.urls), "timeout": PATIENCE_MS, "options": {"recvWindow": PATIENCE_MS}}
+    patient = {"urls": redirected(exchange.urls), "timeout": TIMEOUT_MS, "options": {"recvWindow": TIMEOUT_MS}}
     return exchange.deep_extend(patient, json.loads((HERE / "ccxt.json").read_text()))
 
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from orderbook.addons.fix.codec import SOH, Decoder, Message, encode, timestamp
 from support.fix.session_layer import GATEWAY, Orders, body_of, messages_in
 from support.simulation.fix.gateway import Connection
-from support.simulation.fix.laws import EXCUSE, Received
-from support.simulation.laws import LawBroken
+from support.simulation.fix.invariants import EXCUSE, Received
+from support.simulation.invariants import InvariantBroken
 
 if TYPE_CHECKING:
     from support.simulation.fix.world import FixWorld
@@ -128,8 +128,8 @@ class FixClient:
                 self._sort(message)
 
     def _lose_numbers(self, why: str) -> None:
-        if not self._world.laws.recovered_at:
-            raise LawBroken(f"{self.mailbox.name} must reset without a recovery: {why}")
+        if not self._world.invariants.recovered_at:
+            raise InvariantBroken(f"{self.mailbox.name} must reset without a recovery: {why}")
         self._must_reset = True
         self.disconnect()
 
@@ -164,7 +164,7 @@ class FixClient:
             self._has_logged_out = True
             self.disconnect()
         elif message.type in ("3", "j"):
-            raise LawBroken(f"{self.mailbox.name} receives {message.text!r}")
+            raise InvariantBroken(f"{self.mailbox.name} receives {message.text!r}")
 
     def _resend(self, first: int) -> None:
         for number in [*(number for number in self._sent if number >= first), self._next_out]:

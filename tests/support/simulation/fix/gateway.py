@@ -111,7 +111,7 @@ class Connection:
         if not self.is_open:
             return
         if data := session.take_bytes():
-            self._world.fix_laws.written(self, messages_in(self._written, data))
+            self._world.fix_invariants.written(self, messages_in(self._written, data))
             self.to_client.write(data)
         for batch in session.take_batches():
             self._submit(batch)
@@ -130,7 +130,7 @@ class Connection:
                 self.session.close("no_leader")
             else:
                 entry.append(first_events(*answer))
-                self._world.fix_laws.answered(self, entry[1])
+                self._world.fix_invariants.answered(self, entry[1])
                 self._world.checked.update(each.reason.value for each in entry[1] if isinstance(each, Rejected))
             while self._answers and len(self._answers[0]) > 1:
                 self.session.answered(*self._answers.popleft())

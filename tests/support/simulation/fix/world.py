@@ -1,4 +1,4 @@
-"""Worlds in which FIX clients trade through two gateways. See ``laws``.
+"""Worlds in which FIX clients trade through two gateways. See ``invariants``.
 
 Their seeds are ``FIX_SEEDS``. Beside the faults of the group, gateways die and pause, and connections break. Of four
 seeds, one has little memory for mailboxes, and another one loses the majority.
@@ -16,7 +16,7 @@ from support.faults.network import Conditions
 from support.fix.session_layer import PAIR, Orders
 from support.simulation.fix.client import FixClient
 from support.simulation.fix.gateway import Gateway
-from support.simulation.fix.laws import FixLaws
+from support.simulation.fix.invariants import FixInvariants
 from support.simulation.machine import PLAIN_BOOK, RecordingMachine
 from support.simulation.money.world import FAULTS
 from support.simulation.schedule import Fault, draw_schedule
@@ -58,7 +58,7 @@ class FixWorld(World):
         random = self._fix_random = Random(f"{seed} fix")
         if recovers:
             self.schedule.append(Fault(random.uniform(8, SECONDS), "lose_a_majority", f"{seed} majority"))
-        self.fix_laws = FixLaws(self.laws)
+        self.fix_invariants = FixInvariants(self.invariants)
         self.gateways = [Gateway(self, "gateway-a"), Gateway(self, "gateway-b")]
         self.fix_clients = [
             FixClient(self, Orders("ALICE", "alice"), trades=True),
@@ -89,9 +89,9 @@ class FixWorld(World):
         deadline = self.scheduler.now + HEALED_WITHIN
         while True:
             self._advance(lambda: False, self.scheduler.now + 2)
-            self.fix_laws.check_owners()
-            reports = self.fix_laws.reports()
-            missing = [self.fix_laws.missing(client, reports) for client in self.fix_clients]
+            self.fix_invariants.check_owners()
+            reports = self.fix_invariants.reports()
+            missing = [self.fix_invariants.missing(client, reports) for client in self.fix_clients]
             missing += [f"{each.mailbox.name} is not logged on" for each in self.fix_clients if not each.is_logged_on]
             if not any(missing) and self.leader() is not None:
                 break

@@ -21,7 +21,7 @@ from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.faults.bucket import FaultyBucket
 from support.faults.network import FaultyNetwork
 from support.simulation.machine import ACCOUNTS
-from support.simulation.money.laws import HistoryBook
+from support.simulation.money.invariants import HistoryBook
 from support.simulation.node import End, Environment, Node
 from support.simulation.runtime import Clock
 
@@ -92,7 +92,7 @@ class Machine(Node):
             archive = Archive(bucket.at(source.url), world.public_keys)
             setup = setup._replace(source=ArchiveSource(setup.runtime, archive, setup.machine, start))
         group = self.group = await GroupMember.open(setup)
-        group.on_applied.append(lambda applied: world.laws.applied(group, applied))
+        group.on_applied.append(lambda applied: world.invariants.applied(group, applied))
         self.archiver = Archiver(group, bucket, self.storage.key, world.archive_options)
 
     async def call(self, job: Callable[[GroupMember], Awaitable[T]], timeout: float = 3.0) -> T:
@@ -140,7 +140,9 @@ class Site:
         self.client_network = FaultyNetwork(world.runtime, self.random)  # stays idle; see ``Machine.call``
         parts = (self.peers, self.client_network, ACCOUNTS._replace(machine=lambda version: HistoryBook()))
         options = (world.options._replace(initial_size=size), world.store_options, (100e-6, 10e-3))
-        environment = Environment(self.scheduler, world.laws, *parts, *options, world.failed, lambda node: None, None)
+        environment = Environment(
+            self.scheduler, world.invariants, *parts, *options, world.failed, lambda node: None, None
+        )
         names = [f"{name}{number}" for number in range(1, size + 1)]
         self.nodes = {name: Machine(name, self, environment) for name in names}
         for node in self.nodes.values():

@@ -22,7 +22,7 @@ from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import GroupError, RequestRejected, Unavailable
 from raftgroup.sessions.state import Outcome, digest_of
 from support.paths import ROOT
-from support.simulation.money.laws import ASSETS, PAIR, TRADERS, HistoryBook
+from support.simulation.money.invariants import ASSETS, PAIR, TRADERS, HistoryBook
 
 if TYPE_CHECKING:
     from support.simulation.money.sites import Machine
@@ -37,7 +37,7 @@ class Connection:
     def __init__(self, machine: Machine, role: Role = Role.ADMIN) -> None:
         self._machine = machine
         self._role = role
-        self._laws = machine.site.world.laws
+        self._invariants = machine.site.world.invariants
 
     async def execute(self, *commands: Any) -> tuple[list[book.CommandResult[int]], str]:
         """Return the results of a batch, and the incarnation that has executed it."""
@@ -52,7 +52,7 @@ class Connection:
             result, error = await answer
             if error is not None or result.outcome is not Outcome.OK:
                 raise error or RequestRejected(result.outcome, result.detail)
-            self._laws.acknowledged[incarnation].add((result.log_index, digest_of(body)))
+            self._invariants.acknowledged[incarnation].add((result.log_index, digest_of(body)))
             return [group.machine.inner.result(events) for events in by_command(result, len(commands))], incarnation
 
         return await self._machine.call(submit)

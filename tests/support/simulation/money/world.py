@@ -1,4 +1,4 @@
-"""Worlds in which money enters and leaves a venue, while one group after another takes over. See ``laws``.
+"""Worlds in which money enters and leaves a venue, while one group after another takes over. See ``invariants``.
 
 Their seeds are ``MONEY_SEEDS``. ``disasters`` follow each other, beside the usual faults of machines and networks. At
 the end all faults stop. Then exactly one group must be active and pay out, if necessary after one more restore.
@@ -26,7 +26,7 @@ from raftgroup.groups.options import ReplicaOptions
 from raftgroup.sessions.errors import GroupError
 from support.faults.bucket import FaultyBucket
 from support.simulation.money.disasters import DISASTERS
-from support.simulation.money.laws import QUOTE, TRADERS, MoneyLaws
+from support.simulation.money.invariants import QUOTE, TRADERS, MoneyInvariants
 from support.simulation.money.sites import USUAL_DELAY, Machine, Site, Source, Storage
 from support.simulation.money.users import Bank, Connection, Users
 from support.simulation.runtime import SimulatedRuntime
@@ -78,7 +78,7 @@ class MoneyWorld:
         self._is_healed = False
         self.runtime = self.process("world")
         self.bank = Bank(random)
-        self.laws = MoneyLaws(self.bank.paid_in, self.bank.paid_out)
+        self.invariants = MoneyInvariants(self.bank.paid_in, self.bank.paid_out)
         self.users = Users(self, self.bank)
 
     # --- used by sites, users and disasters ---------------------------------------------------------------------------
@@ -145,7 +145,7 @@ class MoneyWorld:
     # --- the run ------------------------------------------------------------------------------------------------------
 
     def run(self) -> Report:
-        """Run the world. Raises LawBroken, NotHealed, or the unexpected error of a process."""
+        """Run the world. Raises InvariantBroken, NotHealed, or the unexpected error of a process."""
         story = self.runtime.spawn(self._run(), "run the world")
         self.later(0.0, self._poll)
         try:
@@ -159,7 +159,9 @@ class MoneyWorld:
                 if process is not None:
                     process.end()
             self.users.close()
-        counts = Counter(payouts=len(self.bank.paid_out), owners=len(self.laws.owners), planned=len(self.laws.planned))
+        counts = Counter(
+            payouts=len(self.bank.paid_out), owners=len(self.invariants.owners), planned=len(self.invariants.planned)
+        )
         counts["incarnations"] = len(self._incarnations)
         progress = (self.scheduler.digest(), self.scheduler.now, self.scheduler.steps)
         return Report(self.seed, *progress, self.happened, 0.0, counts, Counter(), Counter(), Counter())
@@ -220,7 +222,7 @@ class MoneyWorld:
 
     def _after_event(self, host: Host) -> None:
         if (node := self._machines.get(host.name)) is not None and node.group is not None:
-            self.laws.check(node.name, node.group)
+            self.invariants.check(node.name, node.group)
 
     # --- the end ------------------------------------------------------------------------------------------------------
 
@@ -257,7 +259,7 @@ class MoneyWorld:
                 self.add_site(Source(self.archives()[0], Start(None, supersede=True)))
                 is_restored = True
         (owner,) = self._active()
-        self.laws.check_reconciled(owner.name, owner.replica.state.machine)
+        self.invariants.check_reconciled(owner.name, owner.replica.state.machine)
 
     async def _is_reconciled(self) -> bool:
         """Return whether the only active group pays out a new request, and then leaves nothing to the wallet."""
@@ -275,7 +277,9 @@ class MoneyWorld:
             self.users.report = None
             if not await self.until(lambda: self.users.report, 3):
                 return False
-        if self._active() != [owner] or {self.users.report.incarnation, self.laws.owners[-1]} != {owner.incarnation}:
+        if self._active() != [owner] or {self.users.report.incarnation, self.invariants.owners[-1]} != {
+            owner.incarnation
+        }:
             return False
         book = owner.replica.state.machine
         return self.users.resolve_problems(book) and not book.query(Withdrawals())

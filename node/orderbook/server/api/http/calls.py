@@ -21,7 +21,7 @@ from orderbook.book.messages.events import Rejected
 from orderbook.book.messages.raw_events import AMOUNT_FIELDS, KIND, OFFSET
 from orderbook.book.reads.event_json import event_json
 from orderbook.book.reads.visibility import MOST_NAMED
-from orderbook.protocol.fields import NoParameters, Parameters, Reading
+from orderbook.protocol.fields import NoParameters, Parameters, ReadQuery
 from orderbook.server.api.http.access import Access, Grant
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.history_link import HistoryLink
@@ -60,7 +60,7 @@ class NodeParts(Struct, frozen=True):
     archiver: Archiver | None
     history: HistoryLink | None
     nodes: tuple[str, ...]  # the URLs at which clients reach the nodes of the group; empty if not configured
-    checking_laws: asyncio.Lock = field(default_factory=asyncio.Lock)
+    checking_invariants: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
 class Response(Struct, frozen=True):
@@ -113,10 +113,10 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
 
     # --- reading ------------------------------------------------------------------------------------------------------
 
-    async def ask(self, query: Any, reading: Reading) -> QueryResult:
+    async def ask(self, query: Any, parameters: ReadQuery) -> QueryResult:
         """Query the state machine with the consistency that the request asks for."""
-        consistency = Consistency(reading.consistency)
-        return await self.group.query(query, consistency, min_index=reading.min_index or 0)
+        consistency = Consistency(parameters.consistency)
+        return await self.group.query(query, consistency, min_index=parameters.min_index or 0)
 
     def check_pair(self, name: str | None, index: int) -> None:
         """Raise ApiError if ``name`` is a pair that was not defined at ``index``."""

@@ -1,4 +1,4 @@
-"""Handlers for accounts: assets, balances, transfers, and the check of their laws. See docs/venue/money.md."""
+"""Handlers for accounts: assets, balances, transfers, and the check of their invariants. See docs/venue/money.md."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pydantic import BeforeValidator, Field, StringConstraints
 from orderbook.book import (
     Assets,
     Balances,
-    BrokenLaws,
+    BrokenInvariants,
     Command,
     DefineAsset,
     Deposit,
@@ -28,7 +28,7 @@ from orderbook.book import (
 from orderbook.book.messages.codec import pack_command
 from orderbook.book.messages.constants import DEFAULT_DECIMALS, MAX_EXPIRY, MAX_MOVEMENTS, MAX_TRANSFER_REASON
 from orderbook.protocol import fields as f
-from orderbook.protocol.fields import NoParameters, Reading, TraderReading
+from orderbook.protocol.fields import NoParameters, ReadQuery, TraderQuery
 from orderbook.protocol.payable import is_payable, transfer_document, withdrawal_document
 from orderbook.protocol.strict import whole_number
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, document_of, read_at
@@ -97,13 +97,13 @@ class NewMove(f.Document):
     reason: Annotated[_Reason, StringConstraints(min_length=1)]
 
 
-class WithdrawalsReading(Reading):
+class WithdrawalsQuery(ReadQuery):
     trader: Annotated[f.Name | None, Field(description="by default all; a trader gets only its own")] = None
     limit: f.QueryLimit = 1000
     after: f.QuerySequence | None = None
 
 
-class TransferReading(Reading):
+class TransferQuery(ReadQuery):
     reference: f.Reference
     wait_ms: Annotated[
         int,
@@ -147,7 +147,7 @@ async def move(call: Call[NoParameters, NoParameters, NewMove]) -> Response:
     return await _transfer(call, command)
 
 
-async def list_withdrawals(call: Call[NoParameters, WithdrawalsReading, None]) -> Response:
+async def list_withdrawals(call: Call[NoParameters, WithdrawalsQuery, None]) -> Response:
     wanted = call.query
     trader = call.trader(wanted.trader) if call.principal.role is Role.WRITER else wanted.trader or ""
     index, _, ordinal = (wanted.after or "0,0").partition(",")
@@ -156,7 +156,7 @@ async def list_withdrawals(call: Call[NoParameters, WithdrawalsReading, None]) -
     return read_at(read_index, incarnation=_incarnation(call), withdrawals=rows, more=len(found) > wanted.limit)
 
 
-async def get_transfer(call: Call[NoParameters, TransferReading, None]) -> Response:
+async def get_transfer(call: Call[NoParameters, TransferQuery, None]) -> Response:
     group, query = call.group, FindTransfer(call.query.reference)
     found, index = await ask_accounts(call, query)
     request = found and found.withdrawal
@@ -166,36 +166,36 @@ async def get_transfer(call: Call[NoParameters, TransferReading, None]) -> Respo
     return read_at(index, incarnation=_incarnation(call), transfer=transfer_document(found, group.safe_index))
 
 
-async def list_assets(call: Call[NoParameters, Reading, None]) -> Response:
+async def list_assets(call: Call[NoParameters, ReadQuery, None]) -> Response:
     assets, index = await ask_accounts(call, Assets())
     return read_at(index, assets=list(map(document_of, assets)))
 
 
-async def get_balances(call: Call[NoParameters, TraderReading, None]) -> Response:
+async def get_balances(call: Call[NoParameters, TraderQuery, None]) -> Response:
     account, index = await ask_accounts(call, Balances(call.trader(call.query.trader)))
     balances = list(map(document_of, account.balances))
     return read_at(index, trader=account.trader, balances=balances)
 
 
-async def check_laws(call: Call[NoParameters, Reading, None]) -> Response:
-    """Check the laws in a child process, because that visits every account and open order.
+async def check_invariants(call: Call[NoParameters, ReadQuery, None]) -> Response:
+    """Check the invariants in a child process, because that visits every account and open order.
 
     The child reports only success. If it finds a violation, or fails, the node repeats the check itself.
     """
 
     def check() -> None:
-        if call.group.machine.query(BrokenLaws()):
-            raise ValueError("a law is broken")
+        if call.group.machine.query(BrokenInvariants()):
+            raise ValueError("an invariant is broken")
 
     await ask_accounts(call, Assets())  # without the lock, because this may wait for a leader or an index
     if (replica := call.group.replica) is None:
         raise Unavailable("not_online")
-    async with call.node.checking_laws, replica.snapshots.child:  # so a snapshot waits for at most one check
-        _, index = await call.ask(Assets(), Reading(consistency="weak"))
+    async with call.node.checking_invariants, replica.snapshots.child:  # so a snapshot waits for at most one check
+        _, index = await call.ask(Assets(), ReadQuery(consistency="weak"))
         with suppress(ForkedJobFailed, OSError):
             await run_forked(call.group.setup.runtime, check)
             return read_at(index, violations=[])
-    violations, index = await ask_accounts(call, BrokenLaws())
+    violations, index = await ask_accounts(call, BrokenInvariants())
     return read_at(index, violations=violations)
 
 

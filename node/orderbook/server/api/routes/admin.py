@@ -32,7 +32,7 @@ from orderbook.book.messages.constants import (
     MAX_SUSPENSION_REASON,
 )
 from orderbook.protocol import fields as f
-from orderbook.protocol.fields import NoParameters, PairPath, Reading
+from orderbook.protocol.fields import NoParameters, PairPath, ReadQuery
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, read_at
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.routes.orders import create, execute
@@ -166,7 +166,7 @@ class Configuration(f.Document):
         return self
 
 
-class ConfigurationReading(Reading):
+class ConfigurationQuery(ReadQuery):
     trader: Annotated[f.Name | None, Field(description="return the limits of this trader, not the default ones")] = None
 
 
@@ -225,7 +225,7 @@ async def _restrict(call: Call[NoParameters, NoParameters, Any], command: Suspen
     return response
 
 
-async def get_configuration(call: Call[NoParameters, ConfigurationReading, None]) -> Response:
+async def get_configuration(call: Call[NoParameters, ConfigurationQuery, None]) -> Response:
     trader = call.query.trader
     if trader is not None:
         call.trader(trader)

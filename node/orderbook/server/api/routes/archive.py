@@ -11,7 +11,7 @@ from pydantic import Field
 from orderbook.book import OrderCount
 from orderbook.protocol import fields as f
 from orderbook.protocol import patterns
-from orderbook.protocol.fields import NoParameters, Reading
+from orderbook.protocol.fields import NoParameters, ReadQuery
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route
 from orderbook.server.api.http.errors import ApiError
 from raftgroup.archive import ownership
@@ -100,7 +100,7 @@ def _archiver(call: Call[Any, Any, Any]) -> Archiver:
 
 
 async def _caught_up(call: Call[Any, Any, Any]) -> Replica:
-    await call.ask(OrderCount(), Reading())
+    await call.ask(OrderCount(), ReadQuery())
     if (replica := call.group.replica) is None:
         raise call.group.why_no_member()
     return replica

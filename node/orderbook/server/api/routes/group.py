@@ -15,7 +15,7 @@ from orderbook.book import (
     References,
 )
 from orderbook.protocol import fields as f
-from orderbook.protocol.fields import NoParameters, Reading
+from orderbook.protocol.fields import NoParameters, ReadQuery
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response
 from orderbook.server.api.routes.archive import archive_fields
 from raftgroup.groups import administration
@@ -59,11 +59,11 @@ class Recovery(f.Document):
     force: Annotated[bool, Field(description="continue although the archive is unreachable or has more")] = False
 
 
-class GroupReading(Reading):
+class GroupQuery(ReadQuery):
     consistency: f.QueryConsistency = "weak"
 
 
-async def get_group(call: Call[NoParameters, GroupReading, None]) -> Response:
+async def get_group(call: Call[NoParameters, GroupQuery, None]) -> Response:
     """Return the status of the group.
 
     A weak read always works, even without a leader. A strong read first confirms that this node is up to date. If it is

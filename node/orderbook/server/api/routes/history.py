@@ -28,11 +28,11 @@ Flag = Literal["true", "false"]
 _BOUNDED_COLUMNS = {"since": "sequence", "before": "sequence", "from_id": "id", "start_ms": "time", "end_ms": "time"}
 
 
-class StatusReading(f.Reading):
+class StatusQuery(f.ReadQuery):
     consistency: f.QueryConsistency = "weak"
 
 
-class TimeRange(f.Reading):
+class TimeRange(f.ReadQuery):
     start_ms: Annotated[Milliseconds | None, Field(description="return the first rows from this time on")] = None
     end_ms: Annotated[Milliseconds | None, Field(description="return rows up to this time")] = None
     limit: RowLimit = 500
@@ -56,7 +56,7 @@ class Paging(SequencePaging):
         return replace(super().page(), from_id=self.from_id, is_complete=self.complete == "true")
 
 
-class PastFillsReading(Paging):
+class PastFillsQuery(Paging):
     pair: f.QueryPair | None = None
     own: Annotated[Flag, Field(description="only the fills of one trader; implied by `trader` and `order_id`")] = (
         "false"
@@ -65,22 +65,22 @@ class PastFillsReading(Paging):
     order_id: f.PathId | None = None
 
 
-class AggregatesReading(Paging):
+class AggregatesQuery(Paging):
     pair: f.PairName
 
 
-class CandlesReading(TimeRange):
+class CandlesQuery(TimeRange):
     pair: f.PairName
     interval: Literal[tuple(INTERVALS)]  # type: ignore[valid-type]  # mypy doesn't accept a constant here
 
 
-class StatisticsReading(f.Reading):
+class StatisticsQuery(f.ReadQuery):
     pair: f.QueryPair | None = None
     window_ms: Annotated[Milliseconds, Field(description="length of the window, which ends now")] = DAY
     start_ms: Annotated[Milliseconds | None, Field(description="start of the window, instead of its length")] = None
 
 
-class PastOrdersReading(Paging):
+class PastOrdersQuery(Paging):
     trader: f.QueryTrader | None = None
     pair: f.QueryPair | None = None
     id: f.PathId | None = None
@@ -90,22 +90,22 @@ class PastOrdersReading(Paging):
     linked: Annotated[Flag, Field(description="only orders of which one cancels the other")] = "false"
 
 
-class PastTransfersReading(SequencePaging):
+class PastTransfersQuery(SequencePaging):
     trader: Annotated[f.QueryTrader | None, Field(description="for admins and auditors; by default all")] = None
     reference: f.Reference | None = None
 
 
-class AuditReading(SequencePaging):
+class AuditQuery(SequencePaging):
     principal: Annotated[f.QueryTrader | None, Field(description="only what this name in a token did")] = None
     event: Annotated[Literal[EVENTS] | None, Field(description="only this kind")] = None  # type: ignore[valid-type]
     trader: Annotated[f.QueryTrader | None, Field(description="only what concerns this trader")] = None
 
 
-async def get_history(call: Call[NoParameters, StatusReading, None]) -> Response:
+async def get_history(call: Call[NoParameters, StatusQuery, None]) -> Response:
     return await _ask(call, queries.Status())
 
 
-async def list_past_fills(call: Call[NoParameters, PastFillsReading, None]) -> Response:
+async def list_past_fills(call: Call[NoParameters, PastFillsQuery, None]) -> Response:
     query, role, trader = call.query, call.principal.role, None
     if query.own == "true" or query.trader is not None or query.order_id is not None:
         require(ACCOUNT_READERS, role, call.node.access)
@@ -116,23 +116,23 @@ async def list_past_fills(call: Call[NoParameters, PastFillsReading, None]) -> R
     return await _ask(call, queries.Fills(query.page(), viewer, query.pair, trader, query.order_id), query.pair)
 
 
-async def list_aggregates(call: Call[NoParameters, AggregatesReading, None]) -> Response:
+async def list_aggregates(call: Call[NoParameters, AggregatesQuery, None]) -> Response:
     _require_index(call)
     return await _ask(call, queries.Aggregates(call.query.page(), call.query.pair), call.query.pair)
 
 
-async def list_candles(call: Call[NoParameters, CandlesReading, None]) -> Response:
+async def list_candles(call: Call[NoParameters, CandlesQuery, None]) -> Response:
     query = call.query
     page = queries.Page(query.limit, start_ms=query.start_ms, end_ms=query.end_ms)
     return await _ask(call, queries.Candles(page, query.pair, query.interval), query.pair)
 
 
-async def get_statistics(call: Call[NoParameters, StatisticsReading, None]) -> Response:
+async def get_statistics(call: Call[NoParameters, StatisticsQuery, None]) -> Response:
     query = call.query
     return await _ask(call, queries.Statistics(query.pair, query.window_ms, query.start_ms), query.pair)
 
 
-async def list_past_orders(call: Call[NoParameters, PastOrdersReading, None]) -> Response:
+async def list_past_orders(call: Call[NoParameters, PastOrdersQuery, None]) -> Response:
     query, trader = call.query, call.trader(call.query.trader)
     finished = None if query.finished is None else query.finished == "true"
     of_lists = query.client_list_id, query.linked == "true"
@@ -140,24 +140,24 @@ async def list_past_orders(call: Call[NoParameters, PastOrdersReading, None]) ->
     return await _ask(call, wanted, query.pair)
 
 
-async def list_past_transfers(call: Call[NoParameters, PastTransfersReading, None]) -> Response:
+async def list_past_transfers(call: Call[NoParameters, PastTransfersQuery, None]) -> Response:
     query = call.query
     trader = query.trader if call.principal.role.reads_everything else call.trader(query.trader)
     return await _ask(call, queries.Transfers(query.page(), trader, query.reference))
 
 
-async def list_audit_records(call: Call[NoParameters, AuditReading, None]) -> Response:
+async def list_audit_records(call: Call[NoParameters, AuditQuery, None]) -> Response:
     query = call.query
     return await _ask(call, queries.Audit(query.page(), query.principal, query.event, query.trader))
 
 
 async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: str | None = None) -> Response:
     """Read the node's state with the requested consistency, and then the history with the same."""
-    reading: f.Reading = call.query
+    parameters: f.ReadQuery = call.query
     history = history_of(call)
-    if reading.consistency == "strong" and isinstance(query, queries.Candles | queries.Statistics):
+    if parameters.consistency == "strong" and isinstance(query, queries.Candles | queries.Statistics):
         await history.clock.advance(call.group)
-    _, index = await call.ask(OrderCount(), reading)
+    _, index = await call.ask(OrderCount(), parameters)
     call.check_pair(pair, index)
     return await ask_history(call, query, index)
 
@@ -170,12 +170,12 @@ def history_of(call: Call[NoParameters, Any, None]) -> HistoryLink:
 
 async def ask_history(call: Call[NoParameters, Any, None], query: queries.Query, index: int) -> Response:
     """Ask the history. The node must have just read its own state, at ``index``."""
-    reading: f.Reading = call.query
-    history, state, is_strong = history_of(call), call.group.state, reading.consistency == "strong"
+    parameters: f.ReadQuery = call.query
+    history, state, is_strong = history_of(call), call.group.state, parameters.consistency == "strong"
     assert state is not None
     needed = state.last_change_index if isinstance(query, queries.Audit) else state.last_event_index
     node = queries.NodePosition(index, state.now_ms, needed)
-    min_index = min(index if is_strong else reading.min_index or 0, node.last_event_index)
+    min_index = min(index if is_strong else parameters.min_index or 0, node.last_event_index)
     client = f"{call.principal.name} {getattr(query, 'trader', None) or ''}"  # without tokens, all have one principal
     client = client if call.principal.role.reads_everything else call.principal.name
     document = await history.ask(queries.Request(query, call.group.identity.incarnation.hex(), node, min_index, client))
@@ -386,19 +386,17 @@ def _route(
 
 
 HISTORY_ROUTES = (
-    _route("", "Get the position and the gaps of the history", get_history, StatusReading, HistoryResponse),
-    _route("/audit", "List the audit trail", list_audit_records, AuditReading, AuditResponse, AUDITORS),
-    _route("/fills", "List fills of any time", list_past_fills, PastFillsReading, PastFillsResponse),
-    _route("/aggregates", "List fills by taker and price", list_aggregates, AggregatesReading, AggregatesResponse),
-    _route("/candles", "List the candles of a pair", list_candles, CandlesReading, CandlesResponse),
-    _route(
-        "/statistics", "Get the figures of the last 24 hours", get_statistics, StatisticsReading, StatisticsResponse
-    ),
+    _route("", "Get the position and the gaps of the history", get_history, StatusQuery, HistoryResponse),
+    _route("/audit", "List the audit trail", list_audit_records, AuditQuery, AuditResponse, AUDITORS),
+    _route("/fills", "List fills of any time", list_past_fills, PastFillsQuery, PastFillsResponse),
+    _route("/aggregates", "List fills by taker and price", list_aggregates, AggregatesQuery, AggregatesResponse),
+    _route("/candles", "List the candles of a pair", list_candles, CandlesQuery, CandlesResponse),
+    _route("/statistics", "Get the figures of the last 24 hours", get_statistics, StatisticsQuery, StatisticsResponse),
     _route(
         "/orders",
         "List all orders of a trader",
         list_past_orders,
-        PastOrdersReading,
+        PastOrdersQuery,
         PastOrdersResponse,
         ACCOUNT_READERS,
     ),
@@ -406,7 +404,7 @@ HISTORY_ROUTES = (
         "/transfers",
         "List transfers",
         list_past_transfers,
-        PastTransfersReading,
+        PastTransfersQuery,
         PastTransfersResponse,
         ACCOUNT_READERS,
     ),

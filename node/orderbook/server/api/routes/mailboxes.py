@@ -22,12 +22,12 @@ _First = Annotated[int, Field(description="number of the oldest item that is kep
 _NextOut = Annotated[int, Field(description="number that the next item gets")]
 
 
-class ItemsReading(f.TraderReading):
+class ItemsQuery(f.TraderQuery):
     name: _Name  # not in the path, because it can contain slashes and dots
     start: Annotated[f.QueryIndex, Field(description="number of the first item")] = 1
 
 
-class MailboxesReading(f.Reading):
+class MailboxesQuery(f.ReadQuery):
     trader: Annotated[f.Name | None, Field(description="by default all; a trader gets only its own")] = None
 
 
@@ -84,7 +84,7 @@ class MailboxItemsResponse(f.Document):
     attached_index: Annotated[int, Field(description="log index at which its owner has attached, or 0 without one")]
 
 
-async def get_items(call: Call[f.NoParameters, ItemsReading, None]) -> Response:
+async def get_items(call: Call[f.NoParameters, ItemsQuery, None]) -> Response:
     wanted = call.query
     query = PackedItems(call.trader(wanted.trader), wanted.name, wanted.start)
     page, index = await call.ask(query, wanted)
@@ -104,7 +104,7 @@ def _documents(page: MailboxPage, start: int) -> list[dict[str, Any]]:
     return documents
 
 
-async def list_mailboxes(call: Call[f.NoParameters, MailboxesReading, None]) -> Response:
+async def list_mailboxes(call: Call[f.NoParameters, MailboxesQuery, None]) -> Response:
     named = call.query.trader
     trader = (named or "") if call.principal.role.reads_everything else call.trader(named)
     found, index = await call.ask(Mailboxes(trader), call.query)
@@ -123,7 +123,7 @@ MAILBOX_ROUTES = (
         list_mailboxes,
         {200: MailboxesResponse},
         roles=ACCOUNT_READERS,
-        query_model=MailboxesReading,
+        query_model=MailboxesQuery,
     ),
     Route(
         "GET",
@@ -132,7 +132,7 @@ MAILBOX_ROUTES = (
         get_items,
         {200: MailboxItemsResponse},
         roles=ACCOUNT_READERS,
-        query_model=ItemsReading,
+        query_model=ItemsQuery,
         missing="The trader has no mailbox with this name.",
     ),
     Route(

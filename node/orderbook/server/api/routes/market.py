@@ -9,24 +9,24 @@ from orderbook.book.messages.queries import KeptFills
 from orderbook.book.messages.raw_events import public
 from orderbook.book.reads.visibility import private
 from orderbook.protocol import fields as f
-from orderbook.protocol.fields import NoParameters, PairPath, Reading
+from orderbook.protocol.fields import NoParameters, PairPath, ReadQuery
 from orderbook.server.api.http.access import Grant
 from orderbook.server.api.http.calls import Call, Response, document_of, read_at, unknown_pair
 from raftgroup.roles import Role
 from raftgroup.state_machine import RawEvent
 
 
-class BookReading(Reading):
+class BookQuery(ReadQuery):
     depth: f.QueryDepth = 10
 
 
-class FillsReading(Reading):
+class FillsQuery(ReadQuery):
     pair: f.QueryPair | None = None
     since: f.QuerySequence | None = None
     limit: f.QueryLimit = 1000
 
 
-async def get_book(call: Call[PairPath, BookReading, None]) -> Response:
+async def get_book(call: Call[PairPath, BookQuery, None]) -> Response:
     pair = call.path.pair
     book, index = await call.ask(TopOfBook(pair, call.query.depth), call.query)
     if book is None:
@@ -34,7 +34,7 @@ async def get_book(call: Call[PairPath, BookReading, None]) -> Response:
     return read_at(index, pair=pair, bids=book.bids, asks=book.asks)
 
 
-async def get_fills(call: Call[NoParameters, FillsReading, None]) -> Response:
+async def get_fills(call: Call[NoParameters, FillsQuery, None]) -> Response:
     """Return the latest fills. The group keeps a fixed number for each pair."""
     query = call.query
     since = None
@@ -48,7 +48,7 @@ async def get_fills(call: Call[NoParameters, FillsReading, None]) -> Response:
     return read_at(at, fills=fills, more=len(found.fills) > len(some), gap=found.gap)
 
 
-async def list_pairs(call: Call[NoParameters, Reading, None]) -> Response:
+async def list_pairs(call: Call[NoParameters, ReadQuery, None]) -> Response:
     pairs, index = await call.ask(Pairs(), call.query)
     halted = call.group.machine.query(Limits()).halted  # the same state, because nothing was awaited
     assets = call.group.machine.query(Assets())

@@ -29,7 +29,7 @@ from orderbook.book import (
 from orderbook.book.messages.commands import Row, order_row
 from orderbook.book.messages.constants import BASIS_POINTS, MAX_INTEGER, MAX_TIMEOUT_MS
 from orderbook.protocol import fields as f
-from orderbook.protocol.fields import NoParameters, TraderReading
+from orderbook.protocol.fields import NoParameters, TraderQuery
 from orderbook.server.api.http.calls import (
     INDEX_HEADER,
     Call,
@@ -144,12 +144,12 @@ class OrderPath(f.Parameters):
     id: f.PathId
 
 
-class FinishedReading(TraderReading):
+class FinishedQuery(TraderQuery):
     pair: f.QueryPair | None = None
     limit: f.QueryLimit = 1000
 
 
-class OrdersReading(FinishedReading):
+class OrdersQuery(FinishedQuery):
     after: f.QueryCursor | None = None
 
 
@@ -171,7 +171,7 @@ class ClientOrder(f.Parameters):
     id: f.ClientOrderId  # not in the path, because it can contain slashes and dots
 
 
-class ClientOrderReading(TraderReading, ClientOrder):
+class ClientOrderQuery(TraderQuery, ClientOrder):
     pass
 
 
@@ -211,7 +211,7 @@ async def cancel_all(call: Call[NoParameters, CancelAllOf, None]) -> Response:
     return Response(executed(outcomes, orders=result["orders"], more=result["more"]), headers=outcomes.headers)
 
 
-async def list_orders(call: Call[NoParameters, OrdersReading, None]) -> Response:
+async def list_orders(call: Call[NoParameters, OrdersQuery, None]) -> Response:
     query = call.query
     after = None
     if query.after is not None:
@@ -223,19 +223,19 @@ async def list_orders(call: Call[NoParameters, OrdersReading, None]) -> Response
     return read_at(index, orders=await _orders(call, found[: query.limit]), more=len(found) > query.limit)
 
 
-async def list_finished_orders(call: Call[NoParameters, FinishedReading, None]) -> Response:
+async def list_finished_orders(call: Call[NoParameters, FinishedQuery, None]) -> Response:
     query = call.query
     found, index = await call.ask(FinishedOrders(call.trader(query.trader), query.pair, query.limit + 1), query)
     call.check_pair(query.pair, index)
     return read_at(index, orders=await _orders(call, found[: query.limit]), more=len(found) > query.limit)
 
 
-async def get_order(call: Call[OrderPath, TraderReading, None]) -> Response:
+async def get_order(call: Call[OrderPath, TraderQuery, None]) -> Response:
     of_any_trader = call.principal.role.reads_everything and call.query.trader is None
     return await _find(call, call.path.id, "" if of_any_trader else call.trader(call.query.trader))
 
 
-async def get_client_order(call: Call[NoParameters, ClientOrderReading, None]) -> Response:
+async def get_client_order(call: Call[NoParameters, ClientOrderQuery, None]) -> Response:
     return await _find(call, call.query.id, call.trader(call.query.trader))
 
 

@@ -22,14 +22,14 @@ from orderbook.server.api.routes.history import ask_history, history_of, parse_s
 _Day = Annotated[str, StringConstraints(max_length=10)]
 
 
-class PeriodReading(f.Reading):
+class PeriodQuery(f.ReadQuery):
     day: Annotated[_Day | None, Field(description="the first day, such as 2026-03-29; by default today")] = None
     last_day: Annotated[_Day | None, Field(description="by default the first one")] = None
     zone: Annotated[str, Field(max_length=64, description="IANA time zone, such as Europe/Berlin")] = "UTC"
     format: Literal["json", "csv"] = "json"
 
 
-class StatementReading(PeriodReading):
+class StatementQuery(PeriodQuery):
     trader: f.QueryTrader | None = None
     limit: Annotated[
         int,
@@ -40,7 +40,7 @@ class StatementReading(PeriodReading):
     before: Annotated[f.QuerySequence | None, Field(description="for later pages: `closing_index` + 1,0")] = None
 
 
-async def get_statement(call: Call[NoParameters, StatementReading, None]) -> Response:
+async def get_statement(call: Call[NoParameters, StatementQuery, None]) -> Response:
     query, trader = call.query, call.trader(call.query.trader)
     fields, index = await _read_group(call, trader)
     if call.group.machine.query(Assets()) is None:
@@ -49,7 +49,7 @@ async def get_statement(call: Call[NoParameters, StatementReading, None]) -> Res
     return await _answer(call, queries.Statement(**fields, trader=trader, page=page), index)
 
 
-async def get_report(call: Call[NoParameters, PeriodReading, None]) -> Response:
+async def get_report(call: Call[NoParameters, PeriodQuery, None]) -> Response:
     fields, index = await _read_group(call, FEE_ACCOUNT)
     supply = {asset.asset: asset.supply for asset in call.group.machine.query(Assets()) or ()}
     return await _answer(call, queries.Report(**fields, supply=supply), index)
@@ -92,7 +92,7 @@ REPORT_ROUTES = (
         get_statement,
         {200: Statement},
         roles=ACCOUNT_READERS,
-        query_model=StatementReading,
+        query_model=StatementQuery,
         missing="The node has no history, or the group has no accounts.",
     ),
     Route(
@@ -102,7 +102,7 @@ REPORT_ROUTES = (
         get_report,
         {200: Report},
         roles=AUDITORS,
-        query_model=PeriodReading,
+        query_model=PeriodQuery,
         missing="The node has no history.",
     ),
 )

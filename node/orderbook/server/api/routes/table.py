@@ -42,7 +42,7 @@ ROUTES: tuple[Route, ...] = (
         orders.list_orders,
         {200: responses.OrdersResponse},
         roles=ACCOUNT_READERS,
-        query_model=orders.OrdersReading,
+        query_model=orders.OrdersQuery,
         missing="The pair is not defined.",
     ),
     Route(
@@ -64,7 +64,7 @@ ROUTES: tuple[Route, ...] = (
         {200: responses.OrderResponse},
         roles=ACCOUNT_READERS,
         path_model=orders.OrderPath,
-        query_model=fields.TraderReading,
+        query_model=fields.TraderQuery,
         missing=_NO_ORDER,
     ),
     Route(
@@ -98,7 +98,7 @@ ROUTES: tuple[Route, ...] = (
         orders.get_client_order,
         {200: responses.OrderResponse},
         roles=ACCOUNT_READERS,
-        query_model=orders.ClientOrderReading,
+        query_model=orders.ClientOrderQuery,
         missing=_NO_ORDER,
     ),
     Route(
@@ -131,7 +131,7 @@ ROUTES: tuple[Route, ...] = (
         orders.list_finished_orders,
         {200: responses.FinishedOrdersResponse},
         roles=ACCOUNT_READERS,
-        query_model=orders.FinishedReading,
+        query_model=orders.FinishedQuery,
         missing="The pair is not defined.",
     ),
     Route(
@@ -163,7 +163,7 @@ ROUTES: tuple[Route, ...] = (
         accounts.get_balances,
         {200: responses.BalancesResponse},
         roles=ACCOUNT_READERS,
-        query_model=fields.TraderReading,
+        query_model=fields.TraderQuery,
         missing=_NO_ACCOUNTS,
     ),
     *TRADER_ROUTES,
@@ -197,7 +197,7 @@ ROUTES: tuple[Route, ...] = (
         accounts.list_withdrawals,
         {200: responses.WithdrawalsResponse},
         roles=ACCOUNT_READERS | WALLETS,
-        query_model=accounts.WithdrawalsReading,
+        query_model=accounts.WithdrawalsQuery,
         missing=_NO_ACCOUNTS,
     ),
     Route(
@@ -240,7 +240,7 @@ ROUTES: tuple[Route, ...] = (
         accounts.get_transfer,
         {200: responses.TransferResponse},
         roles=AUDITORS | WALLETS,
-        query_model=accounts.TransferReading,
+        query_model=accounts.TransferQuery,
         missing=_NO_ACCOUNTS,
     ),
     Route(
@@ -250,7 +250,7 @@ ROUTES: tuple[Route, ...] = (
         accounts.list_assets,
         {200: responses.AssetsResponse},
         roles=AUDITORS | WALLETS,
-        query_model=fields.Reading,
+        query_model=fields.ReadQuery,
         missing=_NO_ACCOUNTS,
     ),
     Route(
@@ -266,12 +266,12 @@ ROUTES: tuple[Route, ...] = (
     ),
     Route(
         "GET",
-        "/v1/laws",
-        "Check the laws of accounts; a child process of the node visits all open orders",
-        accounts.check_laws,
-        {200: responses.LawsResponse},
+        "/v1/invariants",
+        "Check the invariants of accounts; a child process of the node visits all open orders",
+        accounts.check_invariants,
+        {200: responses.InvariantsResponse},
         roles=AUDITORS,
-        query_model=fields.Reading,
+        query_model=fields.ReadQuery,
         missing=_NO_ACCOUNTS,
     ),
     Route(
@@ -282,7 +282,7 @@ ROUTES: tuple[Route, ...] = (
         {200: responses.BookResponse},
         roles=MARKET_READERS,
         path_model=fields.PairPath,
-        query_model=market.BookReading,
+        query_model=market.BookQuery,
         missing="The pair is not defined.",
     ),
     Route(
@@ -292,7 +292,7 @@ ROUTES: tuple[Route, ...] = (
         market.get_fills,
         {200: responses.FillsResponse},
         roles=MARKET_READERS,
-        query_model=market.FillsReading,
+        query_model=market.FillsQuery,
         missing="The pair is not defined.",
     ),
     *HISTORY_ROUTES,
@@ -304,7 +304,7 @@ ROUTES: tuple[Route, ...] = (
         market.list_pairs,
         {200: responses.PairsResponse},
         roles=EVERYONE,
-        query_model=fields.Reading,
+        query_model=fields.ReadQuery,
     ),
     Route(
         "POST",
@@ -436,7 +436,7 @@ ROUTES: tuple[Route, ...] = (
         admin.get_configuration,
         {200: responses.ConfigurationResponse},
         roles=ACCOUNT_READERS,
-        query_model=admin.ConfigurationReading,
+        query_model=admin.ConfigurationQuery,
     ),
     Route(
         "PUT",
@@ -464,7 +464,7 @@ ROUTES: tuple[Route, ...] = (
         group.get_group,
         {200: responses.GroupResponse},
         roles=EVERYONE,
-        query_model=group.GroupReading,
+        query_model=group.GroupQuery,
     ),
     Route(
         "PUT",

@@ -41,20 +41,20 @@ class AccountResponse(f.Document):
     has_account: bool
 
 
-class _ListReading(f.Reading):
+class _ListQuery(f.ReadQuery):
     prefix: Annotated[str, Field(max_length=MAX_TRADER, description="only traders whose names begin with this")] = ""
     limit: Annotated[
         int, Field(ge=1, le=MAX_PAGE, description="maximum number of rows"), BeforeValidator(whole_number)
     ] = 100
 
 
-class TradersReading(_ListReading):
+class TradersQuery(_ListQuery):
     suspended: Annotated[Literal["true", "false"], Field(description="true: only suspended traders")] = "false"
     asset: Annotated[f.Asset | None, Field(description="only traders with a balance of this asset")] = None
     after: Annotated[f.Name | None, Field(description=f"{_AFTER}, or any name")] = None
 
 
-class OpenOrdersReading(_ListReading):
+class OpenOrdersQuery(_ListQuery):
     pair: f.QueryPair | None = None
     after: Annotated[Annotated[str, StringConstraints(pattern=ORDER_CURSOR)] | None, Field(description=_AFTER)] = None
 
@@ -93,14 +93,14 @@ async def close_account(call: Call[f.NoParameters, f.NoParameters, Account]) -> 
     return await execute(call, CloseAccount(call.body.trader))
 
 
-async def get_account(call: Call[f.NoParameters, f.TraderReading, None]) -> Response:
+async def get_account(call: Call[f.NoParameters, f.TraderQuery, None]) -> Response:
     named = call.query.trader
     trader = named if named and call.principal.role is Role.SERVICE else call.trader(named)
     has_account, index = await ask_accounts(call, HasAccount(trader))
     return read_at(index, trader=trader, has_account=has_account)
 
 
-async def list_traders(call: Call[f.NoParameters, TradersReading, None]) -> Response:
+async def list_traders(call: Call[f.NoParameters, TradersQuery, None]) -> Response:
     wanted = call.query
     query = Traders(wanted.prefix, wanted.suspended == "true", wanted.asset, wanted.limit, wanted.after or "")
     page, index = await _ask(call, query)
@@ -109,7 +109,7 @@ async def list_traders(call: Call[f.NoParameters, TradersReading, None]) -> Resp
     return read_at(index, traders=[*map(_trader_document, page.rows)], next=page.next)
 
 
-async def list_open_orders(call: Call[f.NoParameters, OpenOrdersReading, None]) -> Response:
+async def list_open_orders(call: Call[f.NoParameters, OpenOrdersQuery, None]) -> Response:
     wanted = call.query
     page, index = await _ask(call, OpenOrders(wanted.prefix, wanted.pair, wanted.limit, wanted.after or ""))
     call.check_pair(wanted.pair, index)
@@ -160,7 +160,7 @@ TRADER_ROUTES = (
         get_account,
         {200: AccountResponse},
         roles=ACCOUNT_READERS | WALLETS,
-        query_model=f.TraderReading,
+        query_model=f.TraderQuery,
         missing="The group has no accounts.",
     ),
     Route(
@@ -170,7 +170,7 @@ TRADER_ROUTES = (
         list_traders,
         {200: TradersResponse},
         roles=AUDITORS,
-        query_model=TradersReading,
+        query_model=TradersQuery,
         missing="The asset is not defined.",
     ),
     Route(
@@ -180,7 +180,7 @@ TRADER_ROUTES = (
         list_open_orders,
         {200: OpenOrdersResponse},
         roles=AUDITORS,
-        query_model=OpenOrdersReading,
+        query_model=OpenOrdersQuery,
         missing="The pair is not defined.",
     ),
 )

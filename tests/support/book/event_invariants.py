@@ -1,4 +1,4 @@
-"""Laws that are checked from events and queries alone, without a model of matching. The simulator uses them too."""
+"""Invariants checked from events and queries alone, without a model of matching. The simulator uses them too."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ EVENT_NAMES = {kind.name.lower() for kind in EventKind if kind not in _DETAILS} 
 
 
 class Audit:
-    """Follows all events of a book, and checks these laws:
+    """Follows all events of a book, and checks these invariants:
 
     - Each pair counts its trades from 1. Only a takeover leaves a gap, and it skips past the trades of all pairs.
     - No payment is executed twice, and each request for a withdrawal is decided at most once, with its own amount.

@@ -1,4 +1,4 @@
-"""The laws of the two clocks that the leader writes into each entry.
+"""The invariants of the two clocks that the leader writes into each entry.
 
 - Log time is at most 500 ms ahead of the median of the voters' clocks. Each clock counts with its greatest lead so far.
 - Elapsed time advances while the leader runs. Wall clocks don't affect it, and a pause adds at most 500 ms.
@@ -23,11 +23,11 @@ LONGEST_TICK_MS = ReplicaOptions().election_ticks * ReplicaOptions().tick * 1000
 LATE_MS = 250  # a tick may be postponed, and a clock may run at double speed
 
 
-class LawBroken(AssertionError):
+class InvariantBroken(AssertionError):
     """The code under test violated an invariant."""
 
 
-class ClockLaws:
+class ClockInvariants:
     """``clock_of(name)`` returns the clock of a machine. ``now()`` returns the true time in seconds."""
 
     def __init__(self, now: Callable[[], float], clock_of: Callable[[str], Clock]) -> None:
@@ -59,7 +59,7 @@ class ClockLaws:
         self._configurations[name] = asked
         latest_ms = max(self._latest(name, configuration) for configuration in asked)
         if stamp_ms > latest_ms:
-            raise LawBroken(f"{name} writes log time {stamp_ms}; by the voters' clocks it is {latest_ms} at most")
+            raise InvariantBroken(f"{name} writes log time {stamp_ms}; by the voters' clocks it is {latest_ms} at most")
 
     def _latest(self, leader: str, configuration: Configuration) -> float:
         halves = filter(None, (configuration.voters, configuration.outgoing))
@@ -81,7 +81,7 @@ class ClockLaws:
             passed = ran_ms - before[0]
             latest = max(before[1], state_ms) + passed + max(1, pauses - before[2]) * LONGEST_TICK_MS + LATE_MS
             if not before[1] + passed - LATE_MS <= max(elapsed_ms, state_ms) <= latest:
-                raise LawBroken(
+                raise InvariantBroken(
                     f"{name} ran for {passed:.0f} ms, and elapsed time went from {before[1]} to {elapsed_ms}"
                 )
         self._leadership[term] = ran_ms, max(elapsed_ms, state_ms), pauses
@@ -95,14 +95,14 @@ class ClockLaws:
             return
         now_ms = self._elapsed_ms = max(self._elapsed_ms, envelope.elapsed)
         if state.elapsed_ms != now_ms:
-            raise LawBroken(f"elapsed time is {state.elapsed_ms} at {applied.log_index}; the log has {now_ms}")
+            raise InvariantBroken(f"elapsed time is {state.elapsed_ms} at {applied.log_index}; the log has {now_ms}")
         due = {id for id, (active_ms, timeout_ms) in sessions.items() if active_ms + timeout_ms <= now_ms}
         requests = [request for proposal in envelope.proposals for request in proposal.requests]
         ended = set(applied.closed)
         if applied.type == EntryType.CLOSE_SESSION and results[0].outcome is Outcome.OK:
             ended.discard(requests[0].session)
         if ended - due or (due - ended and not state.sessions.are_due(now_ms)):  # closing may take several entries
-            raise LawBroken(f"sessions {sorted(due)} are due at {applied.log_index}, and {sorted(ended)} end")
+            raise InvariantBroken(f"sessions {sorted(due)} are due at {applied.log_index}, and {sorted(ended)} end")
         for id in applied.closed:
             sessions.pop(id, None)
         for request, result in zip(requests, results, strict=True):

@@ -1,4 +1,4 @@
-"""The invariants (laws) of a group, checked after every event. They extend figure 3 of the Raft paper.
+"""The invariants (invariants) of a group, checked after every event. They extend figure 3 of the Raft paper.
 
 - A term has at most one leader. Its log contains everything that earlier terms committed.
 - Entries with the same index and term have the same content and the same previous term (log matching).
@@ -7,12 +7,12 @@
 - A member id votes once in a term. After a restart, a member still has its vote and all acknowledged entries.
 - Configurations change one at a time, through a joint configuration if the majorities might not overlap.
 - The state hash, the answer and the result of a query depend only on the index.
-- Log time decreases only at the command of an administrator. ``clock_laws`` has further laws about time.
+- Log time decreases only at the command of an administrator. ``clock_invariants`` has further invariants about time.
 - A request that failed with Unavailable is never executed.
 - The version of the state machine is raised only when all members support it. A new group starts with that of
   its first leader.
-- After every entry, an order book is well formed and its quantities add up. Trade ids have no gaps, and the laws of
-  accounts hold (``property.book.laws``).
+- After every entry, an order book is well formed and its quantities add up. Trade ids have no gaps, and the invariants
+  of accounts hold (``support.book.event_invariants``).
 
 A recovery from a lost majority starts a new incarnation. Only the entries in the survivor's log remain binding.
 """
@@ -33,13 +33,13 @@ from raftgroup.raft.messages import AppendReply, Vote, VoteReply
 from raftgroup.sessions.envelope import COMMAND_TYPES, EntryType
 from raftgroup.sessions.errors import GroupError, Unavailable
 from raftgroup.sessions.state import Result, digest_of
+from support.book.event_invariants import Audit, name_of
 from support.book.invariants import Ledger, check_structure
-from support.book.laws import Audit, name_of
-from support.simulation.clock_laws import ClockLaws, LawBroken
+from support.simulation.clock_invariants import ClockInvariants, InvariantBroken
 from support.simulation.machine import Observe
 from support.simulation.runtime import Clock
 
-__all__ = ["LawBroken", "Laws", "WatchedReplica"]
+__all__ = ["InvariantBroken", "Invariants", "WatchedReplica"]
 
 
 class Content(NamedTuple):
@@ -86,7 +86,7 @@ class Promise(NamedTuple):
     index: int = 0
 
 
-class Laws:
+class Invariants:
     def __init__(
         self,
         note: Callable[[str, str], None],
@@ -95,7 +95,7 @@ class Laws:
         clock_of: Callable[[str], Clock],
     ) -> None:
         """``version_of(name)`` returns the highest version of the state machine that a node supports."""
-        self.clocks = ClockLaws(now, clock_of)
+        self.clocks = ClockInvariants(now, clock_of)
         self.note = note
         self.copied: set[str] = set()  # machines that run as the same member; see ``copies``
         self.is_delivered: Callable[[str, Replica, Outgoing], bool] = lambda machine, replica, outgoing: True
@@ -163,12 +163,12 @@ class Laws:
         """Check that a restarted member still has its term, its vote and its acknowledged entries."""
         promise = self._promises.get(node.id, Promise())
         if node.term < promise.term:
-            raise LawBroken(f"{name} was in term {promise.term} and restarts in {node.term}")
+            raise InvariantBroken(f"{name} was in term {promise.term} and restarts in {node.term}")
         if node.term == promise.term:
             if promise.vote not in (0, node.vote):
-                raise LawBroken(f"{name} voted for {promise.vote} in {node.term} and restarts with {node.vote}")
+                raise InvariantBroken(f"{name} voted for {promise.vote} in {node.term} and restarts with {node.vote}")
             if node.last_index < promise.index:
-                raise LawBroken(f"{name} acknowledged {promise.index} and restarts with {node.last_index}")
+                raise InvariantBroken(f"{name} acknowledged {promise.index} and restarts with {node.last_index}")
 
     def _start_incarnation(self, name: str, survivor: RawNode) -> None:
         """After a recovery, discard the entries that are missing or different in the survivor's log."""
@@ -199,7 +199,7 @@ class Laws:
         place = (watched.replica.node.id, request)
         self._denied.add(place)
         if place in self._ran:
-            raise LawBroken(f"{watched.name} returns {error!r} for request {request}, which was executed")
+            raise InvariantBroken(f"{watched.name} returns {error!r} for request {request}, which was executed")
 
     def _check_ready(self, watched: WatchedReplica, work: Ready) -> None:
         if work.entries:
@@ -221,7 +221,7 @@ class Laws:
             content = Content(before, entry.kind, digest_of(entry.payload))
             known = self._contents.setdefault((entry.index, entry.term), content)
             if known[1:] != content[1:] or (None not in (before, known.previous_term) and known != content):
-                raise LawBroken(f"two entries at {entry.index} of term {entry.term}: {known} and {content}")
+                raise InvariantBroken(f"two entries at {entry.index} of term {entry.term}: {known} and {content}")
             if known.previous_term is None:
                 self._contents[entry.index, entry.term] = content
             before = entry.term
@@ -233,22 +233,22 @@ class Laws:
             self._promises[member] = new
         elif new.term == old.term:
             if new.vote and old.vote not in (0, new.vote):
-                raise LawBroken(f"{watched.name} votes for {old.vote} and {new.vote} in term {new.term}")
+                raise InvariantBroken(f"{watched.name} votes for {old.vote} and {new.vote} in term {new.term}")
             self._promises[member] = Promise(new.term, new.vote or old.vote, max(new.index, old.index))
 
     # --- each event ---------------------------------------------------------------------------------------------------
 
     def check(self, watched: WatchedReplica) -> None:
-        """Check the laws after an event of this member."""
+        """Check the invariants after an event of this member."""
         replica = watched.replica
         node = replica.node
         if replica.phase in (Phase.QUARANTINED, Phase.HALTED):
-            raise LawBroken(f"{watched.name} is {replica.phase}: states differ")
+            raise InvariantBroken(f"{watched.name} is {replica.phase}: states differ")
         if not watched.took_part and replica.phase is Phase.MEMBER and watched.name not in self.copied:
             watched.took_part = True
             self._check_restart(watched.name, node)
         if node.term < watched.term:
-            raise LawBroken(f"the term of {watched.name} goes back from {watched.term} to {node.term}")
+            raise InvariantBroken(f"the term of {watched.name} goes back from {watched.term} to {node.term}")
         watched.term = node.term
         if node.role is RaftRole.LEADER and watched.led != node.term:
             watched.led = node.term
@@ -258,21 +258,21 @@ class Laws:
         if replica.state.index != watched.applied:
             self._applied_moved(watched)
         if node.has_ready() and not replica._turn_scheduled and replica.phase not in (Phase.STOPPED, Phase.OUTDATED):
-            raise LawBroken(f"{watched.name} has pending Raft work but no scheduled turn")
+            raise InvariantBroken(f"{watched.name} has pending Raft work but no scheduled turn")
         if (leader := node._roles.leader) is not None and not node.has_ready():
             for follower, progress in leader._followers:
                 if progress.may_send(node.last_index, leader._announced):
-                    raise LawBroken(f"{watched.name} could send to {follower}, but reports no pending work")
+                    raise InvariantBroken(f"{watched.name} could send to {follower}, but reports no pending work")
 
     def _leads(self, watched: WatchedReplica) -> None:
         node = watched.replica.node
         self.note(watched.name, f"leads in term {node.term}, last {node.last_index}, committed {node.commit}")
         leader = self.leaders.setdefault(node.term, node.id)
         if leader != node.id:
-            raise LawBroken(f"two leaders in term {node.term}: {leader} and {node.id}")
+            raise InvariantBroken(f"two leaders in term {node.term}: {leader} and {node.id}")
         for index in range(node.first_index, self.last_committed + 1):
             if self._committed_in[index] < node.term and node.term_at(index) != self.committed[index]:
-                raise LawBroken(
+                raise InvariantBroken(
                     f"{watched.name} leads in {node.term} with term {node.term_at(index)} at {index}; "
                     f"{self.committed[index]} was committed there"
                 )
@@ -280,13 +280,15 @@ class Laws:
     def _commit_moved(self, watched: WatchedReplica) -> None:
         node = watched.replica.node
         if node.commit < watched.commit:
-            raise LawBroken(f"the commit index of {watched.name} goes back from {watched.commit} to {node.commit}")
+            raise InvariantBroken(
+                f"the commit index of {watched.name} goes back from {watched.commit} to {node.commit}"
+            )
         for index in range(max(watched.commit + 1, node.first_index), node.commit + 1):
             term = node.term_at(index)
             assert term is not None
             known = self.committed.setdefault(index, term)
             if known != term:
-                raise LawBroken(f"{watched.name} commits {index} of term {term}; it was committed with {known}")
+                raise InvariantBroken(f"{watched.name} commits {index} of term {term}; it was committed with {known}")
             if index > self.last_committed:
                 self._first_committed(index, term, watched)
         if node.role is RaftRole.LEADER:
@@ -297,12 +299,14 @@ class Laws:
         """Check that a quorum supports the new commit index of a leader."""
         node = watched.replica.node
         if node.term_at(node.commit) != node.term:
-            raise LawBroken(f"{watched.name} commits {node.commit} of an earlier term by counting")
+            raise InvariantBroken(f"{watched.name} commits {node.commit} of an earlier term by counting")
         configuration = node.configuration
         for voters in (configuration.voters, configuration.outgoing):
             have = sum(self._has(node, member.id) for member in voters)
             if voters and have <= len(voters) // 2:
-                raise LawBroken(f"{watched.name} commits {node.commit}, which {have} of {len(voters)} have on disk")
+                raise InvariantBroken(
+                    f"{watched.name} commits {node.commit}, which {have} of {len(voters)} have on disk"
+                )
 
     def _has(self, leader: RawNode, member: int) -> bool:
         """Return whether a member has reported the leader's commit index as durable."""
@@ -313,7 +317,7 @@ class Laws:
 
     def _first_committed(self, index: int, term: int, watched: WatchedReplica) -> None:
         if index != self.last_committed + 1:
-            raise LawBroken(f"{watched.name} commits {index} when {self.last_committed} was the last")
+            raise InvariantBroken(f"{watched.name} commits {index} when {self.last_committed} was the last")
         self.last_committed = index
         self._committed_in[index] = watched.replica.node.term
         log = watched.replica.node._state.log
@@ -326,19 +330,21 @@ class Laws:
         if self.configurations and index > self._recovery_index:
             _, old = self.configurations[-1]
             if old.outgoing and (new.outgoing or new.voters != old.voters):
-                raise LawBroken(f"the joint configuration is left for another one at {index}")
+                raise InvariantBroken(f"the joint configuration is left for another one at {index}")
             if not old.outgoing and new.outgoing and new.outgoing != old.voters:
-                raise LawBroken(f"the joint configuration at {index} isn't joint with the one before")
+                raise InvariantBroken(f"the joint configuration at {index} isn't joint with the one before")
             if not old.outgoing and not new.outgoing and len(set(old.voters) ^ set(new.voters)) > 1:
-                raise LawBroken(f"more than one voter changes at {index} without a joint configuration")
+                raise InvariantBroken(f"more than one voter changes at {index} without a joint configuration")
         self.configurations.append((index, new))
 
     def _applied_moved(self, watched: WatchedReplica) -> None:
         state = watched.replica.state
         if state.index < watched.applied:
-            raise LawBroken(f"the applied index of {watched.name} goes back from {watched.applied} to {state.index}")
+            raise InvariantBroken(
+                f"the applied index of {watched.name} goes back from {watched.applied} to {state.index}"
+            )
         if state.index > self.last_committed:
-            raise LawBroken(f"{watched.name} applied {state.index}; only {self.last_committed} is committed")
+            raise InvariantBroken(f"{watched.name} applied {state.index}; only {self.last_committed} is committed")
         watched.applied = state.index
         if not state.is_within_entry:
             self._same_hash(watched, state.index, state.state_hash)
@@ -350,7 +356,7 @@ class Laws:
             place = (proposal.origin, proposal.number)
             self._ran.add(place)
             if place in self._denied:
-                raise LawBroken(f"{place} is executed at {index}, although it failed with Unavailable")
+                raise InvariantBroken(f"{place} is executed at {index}, although it failed with Unavailable")
         results, watched.results = watched.results, []
         packed = _packed(applied, results)
         first = self.answers.setdefault(index, applied)
@@ -360,13 +366,13 @@ class Laws:
             self.observations[index] = state.machine.query(Observe())
             is_set = applied.type == EntryType.SET_LOG_TIME_BACK
             if self._newest is not None and self._newest.now_ms > applied.now_ms and not is_set:
-                raise LawBroken(f"log time goes back from {self._newest.now_ms} to {applied.now_ms} at {index}")
+                raise InvariantBroken(f"log time goes back from {self._newest.now_ms} to {applied.now_ms} at {index}")
             self._newest = applied
             (entry,) = watched.replica.node._state.log.entries(index, index)
             self.clocks.applied(applied, results, entry.payload, state)
             self._check_machine(watched, applied)
         elif self._packed_results[index] != packed:
-            raise LawBroken(f"{watched.name} has {applied} and {results} at {index}; another had {first}")
+            raise InvariantBroken(f"{watched.name} has {applied} and {results} at {index}; another had {first}")
         self._same_hash(watched, index, state.state_hash)
 
     def _record_batches(self, state: ReplicatedState, applied: Applied, results: list[Result]) -> None:
@@ -385,7 +391,7 @@ class Laws:
         if isinstance(machine, OrderBook):
             check_structure(machine)
             if machine.accounts and machine.query(Assets()) is None and machine.query(Pairs()):
-                raise LawBroken("the group has defined a pair before it enabled its accounts")
+                raise InvariantBroken("the group has defined a pair before it enabled its accounts")
             self.events.update(map(name_of, applied.events))
             if self._ledger is not None:
                 self._ledger.follow([tuple(event) for event in applied.events])
@@ -397,12 +403,12 @@ class Laws:
         configuration = watched.replica.node._state.configurations.at(index).configuration
         for member in (*configuration.voters, *configuration.outgoing, *configuration.learners):
             if self._version_of(member.name) < version:
-                raise LawBroken(f"version {version} is in force at {index}; {member.name} doesn't support it")
+                raise InvariantBroken(f"version {version} is in force at {index}; {member.name} doesn't support it")
 
     def _same_hash(self, watched: WatchedReplica, index: int, own: int) -> None:
         known = self._hashes.setdefault(index, own)
         if known != own:
-            raise LawBroken(f"{watched.name} has state hash {own:x} at {index}; another had {known:x}")
+            raise InvariantBroken(f"{watched.name} has state hash {own:x} at {index}; another had {known:x}")
 
     # --- used by the final checks -------------------------------------------------------------------------------------
 

@@ -1,4 +1,4 @@
-"""The laws of money. They compare the groups with the bank, which no fault touches.
+"""The invariants of money. They compare the groups with the bank, which no fault touches.
 
 - Every payout has exactly one held or settled request in the incarnation that owns the money.
 - After reconciling, each balance is what was paid in, minus what was paid out, plus the surviving trades and moves.
@@ -35,7 +35,7 @@ from orderbook.book.messages.raw_events import typed
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.state.replicated import Applied, ReplicatedState
 from raftgroup.state_machine import ApplyContext, RawEvent
-from support.simulation.laws import LawBroken
+from support.simulation.invariants import InvariantBroken
 from support.simulation.machine import RecordingMachine, Run
 
 BASE, QUOTE = ASSETS = ("ETH", "USDC")
@@ -100,7 +100,7 @@ def _postings(event: Any) -> Iterator[Posting]:
         yield Posting("trade", "", FEE_ACCOUNT, received, event.last_fee)
 
 
-class MoneyLaws:
+class MoneyInvariants:
     """``paid_in`` and ``paid_out`` are the bank's payments by id. Incarnations are hexadecimal."""
 
     def __init__(self, paid_in: Mapping[str, Any], paid_out: Mapping[str, Any]) -> None:
@@ -128,7 +128,7 @@ class MoneyLaws:
     def _means(self, id: str, applied: Applied, *fields: Any) -> None:
         meaning = (applied.log_index, applied.now_ms, *fields)
         if (known := self._meanings.setdefault(id, meaning)) != meaning:
-            raise LawBroken(f"{id} has two meanings: {known} and {meaning}")
+            raise InvariantBroken(f"{id} has two meanings: {known} and {meaning}")
 
     def check(self, name: str, group: GroupMember) -> None:
         """Check a node after one of its events."""
@@ -148,7 +148,9 @@ class MoneyLaws:
 
     def _compare(self, name: str, state: ReplicatedState, known: int) -> None:
         if state.state_hash != known:
-            raise LawBroken(f"{name} has the state hash {state.state_hash:x} at {state.index}; a member had {known:x}")
+            raise InvariantBroken(
+                f"{name} has the state hash {state.state_hash:x} at {state.index}; a member had {known:x}"
+            )
 
     def _check_safe(self, name: str, incarnation: str, book: HistoryBook, safe_index: int) -> None:
         runs = list(takewhile(lambda run: run.index <= safe_index, book.runs))
@@ -157,7 +159,9 @@ class MoneyLaws:
             self._check_payouts(name, book)
         for own, known in zip(runs, self.safe, strict=False):
             if own != known:
-                raise LawBroken(f"two owners: {name} calls its batch {own.index} safe, another one its {known.index}")
+                raise InvariantBroken(
+                    f"two owners: {name} calls its batch {own.index} safe, another one its {known.index}"
+                )
         if is_owner:
             self.safe = runs
             if self.owners[-1:] != [incarnation]:
@@ -167,16 +171,16 @@ class MoneyLaws:
         for reference in self._paid_out:
             found = book.query(FindTransfer(reference))
             if found is None or found.status == "voided":
-                raise LawBroken(f"{reference} was paid out, but the owner {name} has {found}")
+                raise InvariantBroken(f"{reference} was paid out, but the owner {name} has {found}")
 
     def check_reconciled(self, name: str, book: HistoryBook) -> None:
         """Check the last owner, when the wallet has nothing left to do."""
         self._check_payouts(name, book)
         if book.runs[: len(self.safe)] != self.safe:
-            raise LawBroken(f"{name} lacks batches that were safe")
+            raise InvariantBroken(f"{name} lacks batches that were safe")
         for incarnation, kept in self.planned.items():
             if lost := sorted(index for index, _ in self.acknowledged[incarnation] - kept):
-                raise LawBroken(f"the planned move from {incarnation} has lost the acknowledged entries {lost}")
+                raise InvariantBroken(f"the planned move from {incarnation} has lost the acknowledged entries {lost}")
         expected: Counter[tuple[str, str]] = Counter()
         for payments, sign in ((self._paid_in, 1), (self._paid_out, -1)):
             for payment in payments.values():
@@ -188,4 +192,4 @@ class MoneyLaws:
             found = {each.asset: each.free + each.held for each in book.query(Balances(trader)).balances}
             for asset in ASSETS:
                 if (amount := found.get(asset, 0)) != expected[trader, asset]:
-                    raise LawBroken(f"{trader} has {amount} {asset} instead of {expected[trader, asset]}")
+                    raise InvariantBroken(f"{trader} has {amount} {asset} instead of {expected[trader, asset]}")

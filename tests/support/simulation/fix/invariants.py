@@ -1,4 +1,4 @@
-"""The laws of FIX sessions. They compare what gateways write and clients process with the committed log.
+"""The invariants of FIX sessions. They compare what gateways write and clients process with the committed log.
 
 - Between two resets, a number is used for one message. A client must reset only after a recovery.
 - The connections of a session own its mailbox one after the other.
@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from orderbook.addons.fix.codec import Message
 from orderbook.book import Execution, MailboxChanged, Rejected, RejectReason, Report, TakenOver, typed
-from support.simulation.laws import LawBroken, Laws
+from support.simulation.invariants import InvariantBroken, Invariants
 
 if TYPE_CHECKING:
     from support.simulation.fix.client import FixClient
@@ -34,9 +34,9 @@ class Received(NamedTuple):
     sequence: tuple[int, int]
 
 
-class FixLaws:
-    def __init__(self, laws: Laws) -> None:
-        self._laws = laws
+class FixInvariants:
+    def __init__(self, invariants: Invariants) -> None:
+        self._invariants = invariants
         self._messages: dict[tuple[str, int, bool, int], list[tuple[int, str]]] = {}
         self._owners: dict[tuple[str, bool], dict[tuple[int, int], Connection]] = defaultdict(dict)
         self._is_recovered: dict[Connection, bool] = {}
@@ -50,32 +50,32 @@ class FixLaws:
                 content = [(tag, value) for tag, value in pairs if tag not in _OF_A_TRANSMISSION]
                 key = (connection.mailbox.name, connection.epoch, self._is_recovered[connection], message.number)
                 if (known := self._messages.setdefault(key, content)) != content:
-                    raise LawBroken(f"one number is used for two messages: {known} and {content}")
+                    raise InvariantBroken(f"one number is used for two messages: {known} and {content}")
 
     def answered(self, connection: Connection, results: Sequence[MailboxChanged | Rejected]) -> None:
-        name, is_recovered = connection.mailbox.name, bool(self._laws.recovered_at)
+        name, is_recovered = connection.mailbox.name, bool(self._invariants.recovered_at)
         for result in results:
             if isinstance(result, MailboxChanged):
                 owners = self._owners[name, self._is_recovered.setdefault(connection, is_recovered)]
                 owners[result.sequence] = connection
             elif result.reason in (RejectReason.WRONG_NUMBER, RejectReason.MALFORMED):
-                raise LawBroken(f"a command for {name} is rejected: {result}")
+                raise InvariantBroken(f"a command for {name} is rejected: {result}")
 
     def reports(self) -> list[Report[int]]:
         events = [
             typed(raw, (index, ordinal))
-            for index, applied in sorted(self._laws.answers.items())
+            for index, applied in sorted(self._invariants.answers.items())
             for ordinal, raw in enumerate(applied.events)
         ]
         for takeover in (event for event in events if isinstance(event, TakenOver)):
-            self._replaced = range(self._laws.kept + 1, takeover.sequence[0])
+            self._replaced = range(self._invariants.kept + 1, takeover.sequence[0])
         return [event for event in events if isinstance(event, Report)]
 
     def check_owners(self) -> None:
         for (name, _), owners in self._owners.items():
             turns = [connection for connection, _ in groupby(owners[sequence] for sequence in sorted(owners))]
             if len(turns) > len(set(turns)):
-                raise LawBroken(f"two connections own the mailbox {name} at the same time")
+                raise InvariantBroken(f"two connections own the mailbox {name} at the same time")
 
     def missing(self, client: FixClient, reports: Sequence[Report[int]]) -> str:
         """Check a client. Return what it is still waiting for, if anything."""
@@ -84,7 +84,7 @@ class FixLaws:
         executed = [each.client_order_id for each in own if each.execution in placing]
         executed = [id for id in executed if id in client.orders]
         if executed != (once := list(filter(set(executed).__contains__, client.orders))):
-            raise LawBroken(f"the orders of {name} are repeated or reordered: {executed}, not {once}")
+            raise InvariantBroken(f"the orders of {name} are repeated or reordered: {executed}, not {once}")
         if waiting := {id for id, epoch in client.orders.items() if epoch == client.epoch} - set(executed):
             return f"the orders {sorted(waiting)} are not executed"
         if not client.mailbox.with_reports:
@@ -97,13 +97,13 @@ class FixLaws:
         for each in client.stream:
             if each is EXCUSE:
                 is_excused = True
-            elif each.recovery or not self._laws.recovered_at or each.sequence[0] <= self._laws.kept:
+            elif each.recovery or not self._invariants.recovered_at or each.sequence[0] <= self._invariants.kept:
                 if each.sequence not in positions:
-                    raise LawBroken(f"{name} has the report {each}, which is not in the log")
+                    raise InvariantBroken(f"{name} has the report {each}, which is not in the log")
                 if each.epoch == last.epoch and each.sequence <= last.sequence:
-                    raise LawBroken(f"{name} has the report {each} after {last}")
+                    raise InvariantBroken(f"{name} has the report {each} after {last}")
                 if positions[each.sequence] > expected and not is_excused:
-                    raise LawBroken(f"{name} has missed the report {sequences[expected]}")
+                    raise InvariantBroken(f"{name} has missed the report {sequences[expected]}")
                 if positions[each.sequence] >= expected:
                     expected, is_excused = positions[each.sequence] + 1, False
                 last = each
