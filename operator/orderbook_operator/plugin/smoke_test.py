@@ -58,11 +58,11 @@ def smoke_test(
     Example: kubectl orderbook smoke-test --timeout 120s
     """
     try:
-        seconds = parse_duration(timeout, "--timeout")
+        time_limit = parse_duration(timeout, "--timeout")
     except ValueError as error:
         raise CommandError(str(error), EXIT_USAGE) from error
     make_output_optional()  # the exit code is the result
-    location, deadline = Location(namespace, context), Deadline(seconds)
+    location, deadline = Location(namespace, context), Deadline(time_limit)
     resource = asyncio.run(_in(location, lambda kubernetes: _make(kubernetes, group, deadline)))
     try:
         seconds = _match_orders(location, group, deadline)
