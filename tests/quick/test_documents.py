@@ -83,6 +83,8 @@ def parse(command: Any, words: list[str], line: str, *, is_complete: bool) -> No
     """Parse the arguments without reading their values, which name files and placeholders."""
     context = command.context_class(command, **command.context_settings)
     if subcommands := getattr(command, "commands", None):
+        if words in (["help", "COMMAND"], ["version"]):  # the program answers these before it looks for a command
+            return
         if words and words[0] in subcommands:
             parse(subcommands[words[0]], words[1:], line, is_complete=is_complete)
         elif words:

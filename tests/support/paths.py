@@ -1,4 +1,4 @@
-"""Places that tests read."""
+"""The directories that tests read."""
 
 import os
 from pathlib import Path

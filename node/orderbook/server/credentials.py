@@ -24,6 +24,7 @@ from typing import NamedTuple
 from cryptography import x509
 
 from orderbook.protocol.tokens import TokenKeys
+from orderbook.server.api.http.calls import CredentialReport
 from orderbook.server.configuration import NodeConfiguration
 from raftgroup.network.tls import (
     PEER_NAME,
@@ -71,23 +72,6 @@ class CredentialFiles(NamedTuple):
         tls, auth = configuration.tls, configuration.auth
         keys = auth.keys if auth.mode == "tokens" else None
         return cls(tls.certificate, tls.key, tls.ca, tls.client_certificate, tls.client_key, keys)
-
-
-class CredentialReport(NamedTuple):
-    """The loaded files: their SHA-256 hashes in hexadecimal, and expiry times in seconds since the epoch.
-
-    A chain expires with the first of its certificates. None means not used.
-    """
-
-    certificate: str | None = None
-    certificate_expires: int | None = None
-    client_certificate: str | None = None
-    client_certificate_expires: int | None = None
-    trust: str | None = None
-    token_keys: str | None = None
-
-
-NOTHING_LOADED = CredentialReport()
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """The fences that a restored or promoted group writes before it replaces the group of an archive.
 
-A group pays a withdrawal only after it has reported the request as archived. If its successor lacked that request, the
-trader would have the money again, and could be paid twice. The fence prevents this.
+An application pays a withdrawal only after the group has reported the request as archived. If the successor lacked that
+request, the customer would have the money again, and could be paid twice. The fence prevents this.
 
 In this example, group A writes to ``s3://a``, and has reported the entries up to 100. Group B is restored from there,
 and will write to ``s3://b``. A is still running.

@@ -12,7 +12,7 @@ def in_same_entry(market: Market, command: Command) -> list[str]:
 def test_each_batch_has_its_own_matches_and_continues_the_ordinals() -> None:
     market = Market()
     book = market.machine._book
-    book.matches_limit = 1
+    book.batch.matches_limit = 1
     market.sell(1, 5, at=100)
     for id in (2, 3, 4):
         in_same_entry(market, PlaceOrder(order(id, Side.BID, 1, 100, "bob")))

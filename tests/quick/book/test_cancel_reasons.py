@@ -24,5 +24,7 @@ def test_only_the_cancellation_of_a_resting_order_is_public(reason: CancelReason
     assert seen(reason.code) == expected
 
 
-def test_the_size_of_a_code_has_no_meaning() -> None:
-    assert seen(99) == (c.REQUESTED, 1)
+def test_the_code_of_a_later_reason_shows_whether_the_order_was_resting() -> None:
+    """A gateway keeps its price levels right with this rule, also if the nodes have a later version."""
+    assert seen(c.IOC_REMAINDER - 1) == (c.REQUESTED, 1)
+    assert seen(99) == (None, 0)

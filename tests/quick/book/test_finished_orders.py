@@ -105,7 +105,7 @@ def test_a_busy_trader_does_not_displace_the_orders_of_a_quiet_one():
 
 def test_above_the_bound_for_all_the_traders_lose_orders_in_turn():
     market = RestartingMarket()
-    market.context.machine_bytes = 3 * c.ROOM_PER_FINISHED
+    market.context.machine_bytes = 3 * c.CAPACITY_PER_FINISHED
     for id, trader in enumerate("aabbc", start=1):
         market.buy(id, 1, at=100, trader=trader, tif="ioc")
     assert [finished(market, trader) for trader in "abc"] == [[2], [4], [5]]

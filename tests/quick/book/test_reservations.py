@@ -19,7 +19,7 @@ def test_a_thousandth_of_the_memory_takes_a_thousandth_of_10000_orders_a_second(
 
 
 def test_the_largest_users_are_rejected_first_and_a_small_one_never():
-    flow = NamedOrders(1000 * c.ROOM_PER_RESERVED)
+    flow = NamedOrders(1000 * c.CAPACITY_PER_RESERVED)
     assert flow.send("large", 1000) == 58
     assert (flow.send("medium", 50), flow.send("large", 1)) == (0, 1)
     assert all(flow.send(name, 100) for name in "abcd")

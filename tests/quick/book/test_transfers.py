@@ -122,7 +122,7 @@ def test_a_forgotten_transfer_is_never_executed_again():
 
 def test_a_full_share_forgets_the_oldest_but_not_the_future():
     market = opened()
-    market.context.machine_bytes = 3 * c.ROOM_PER_REFERENCE
+    market.context.machine_bytes = 3 * c.CAPACITY_PER_REFERENCE
     outcomes(market, deposit("b", NOW - 1), deposit("a", NOW - 2), deposit("c"), deposit("d"))
     assert [name for name in "abcd" if market.machine.query(FindTransfer(name))] == ["b", "c", "d"]
     assert outcomes(market, deposit("e"), deposit("f")) == ["transferred", "references_full"]
@@ -132,7 +132,7 @@ def test_a_full_share_forgets_the_oldest_but_not_the_future():
 
 def test_transfers_take_no_room_from_orders():
     market = opened(Market)
-    market.context.machine_bytes = 2000 * c.ROOM_PER_REFERENCE
+    market.context.machine_bytes = 2000 * c.CAPACITY_PER_REFERENCE
     market.do(*(deposit(str(n), NOW - 5000 + n) for n in range(5000)))
     assert market.machine.query(References()) == (2000, 2000, NOW - 2001, 0)
     assert market.machine.statistics().size == c.TRADER_BYTES + 2 * c.BALANCE_BYTES

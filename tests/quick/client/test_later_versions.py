@@ -15,8 +15,8 @@ from pydantic import BaseModel, TypeAdapter, ValidationError
 from orderbook import ApiRejected, AsyncClient, CommandRejected, OutcomeUnknown
 from orderbook.book import Accepted, Attach, CancelOrder, Deliver, EventKind, Order, PlaceOrder, from_json, to_json
 from orderbook.book.messages.levels import level_changes
+from orderbook.book.messages.mailbox_items import pack_event_item
 from orderbook.book.messages.raw_events import LAYOUTS, addition_in, typed
-from orderbook.book.state.mailboxes import pack_event_item
 from orderbook.client.errors import GroupError
 from orderbook.protocol import archive_responses, reports, responses
 from orderbook.protocol.feed_frames import FeedKind

@@ -24,4 +24,4 @@ async def test_an_answer_is_read_up_to_its_limit():
 )
 def test_only_the_statuses_300_to_499_of_a_proxy_prove_that_a_write_was_not_executed(status, text, error):
     with pytest.raises(error):
-        _document_of(status, text, writes=True)
+        _document_of(status, text, writes=True, node_version="")

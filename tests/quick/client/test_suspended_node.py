@@ -15,7 +15,7 @@ from support.streams.scripted_node import Node, answers
 @pytest.fixture
 def suspended(monkeypatch):
     for module in ("order_stream", "websockets"):
-        monkeypatch.setattr(f"orderbook.client.{module}.HANDSHAKE_SECONDS", 0.3)
+        monkeypatch.setattr(f"orderbook.client.transport.{module}.HANDSHAKE_SECONDS", 0.3)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         yield f"http://127.0.0.1:{listener.getsockname()[1]}"
 

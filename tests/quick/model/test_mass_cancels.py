@@ -55,10 +55,10 @@ class Slow:
         """Apply ticks until all mass cancels are finished."""
         book = self.market.machine._book
         while book.pending.is_under_way():
-            left = book.pending.mixed()
+            left = book.pending.state_hash()
             assert self.market.machine.next_deadline() == book.now
             self._compare(self.market.tick(book.now), [])
-            assert book.pending.mixed() != left, "each tick makes progress"
+            assert book.pending.state_hash() != left, "each tick makes progress"
         assert not self.owed
 
 

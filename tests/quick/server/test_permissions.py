@@ -124,7 +124,7 @@ async def test_a_trader_reads_only_its_own_mailboxes(alone: Members) -> None:
 
 
 def test_each_command_has_a_row() -> None:
-    defined = (*vars(book.commands).values(), *vars(book.mailbox_commands).values())
+    defined = (*vars(book.messages.commands).values(), *vars(book.messages.mailbox_commands).values())
     classes = {one for one in defined if isinstance(one, type) and hasattr(one, "encoded")}
     assert {type(command) for commands in COMMANDS.values() for command in commands} == classes - {book.Command}
 

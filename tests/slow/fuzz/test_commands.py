@@ -124,7 +124,7 @@ def test_any_value_in_any_field(accounts: bool) -> None:
 
 
 def test_the_original_commands_are_valid_and_of_every_kind() -> None:
-    names = vars(book.commands) | vars(book.mailbox_commands)
+    names = vars(book.messages.commands) | vars(book.messages.mailbox_commands)
     kinds = {each for each in names.values() if hasattr(each, "encoded")} - {book.Command}
     assert set(map(type, COMMANDS)) == kinds
     for command in COMMANDS:

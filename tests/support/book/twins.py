@@ -16,6 +16,7 @@ from typing import Any, cast
 
 from orderbook import book
 from orderbook.book import Command, EventKind, Order, OrderStatus, PlaceOrder, Role, Side, TimeInForce, typed
+from orderbook.book.messages.constants import FIRST_ASSIGNED_ID
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
 from support.book.streams import PAIRS, Stream
 from support.streams.log_node import LogNode
@@ -209,7 +210,7 @@ class Twins:
     def _entry(self, commands: Callable[[World], list[Command]], principal: str) -> bool:
         """Compare what an entry shows in both worlds. Return whether the run can continue."""
         for world in self._worlds:
-            world.machine._book.next_id = book.constants.FIRST_ASSIGNED_ID + 100 * world.node.index
+            world.machine._book.next_id = FIRST_ASSIGNED_ID + 100 * world.node.index
             world.machine._book.arrivals = 1000 * world.node.index
         sent = [commands(world) for world in self._worlds]
         one, other = (world.run(batch, principal) for world, batch in zip(self._worlds, sent, strict=True))

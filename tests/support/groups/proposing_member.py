@@ -8,7 +8,7 @@ from typing import Any
 from raftgroup.groups.admission.group_commit import GroupCommit
 from raftgroup.groups.admission.proposals import Proposals
 from raftgroup.groups.frames import FrameKind
-from raftgroup.groups.leader.leadership import Places
+from raftgroup.groups.leader.leadership import Positions
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Proposal, Request, decode_proposal
@@ -35,7 +35,7 @@ class ProposingMember(VirtualRuntime):
         )
         self._numbers = count(1)
 
-    def propose(self, entries: list[list[bytes]]) -> Places:
+    def propose(self, entries: list[list[bytes]]) -> Positions:
         if self.refusal:
             raise Unavailable(self.refusal)
         self.log += map(self._record, entries)

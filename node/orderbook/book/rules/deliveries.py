@@ -154,11 +154,11 @@ def _post(
 ) -> None:
     """Append the copied reports to the mailboxes of their traders, and the copy at ``answer`` to ``asker``."""
     table, copies = book.mailboxes, book.events.copies
-    now, recovery, index, base = book.now, book.recovery(), book.batch.log_index, book.batch.first_ordinal
+    now, recovery, log_index, first_ordinal = book.now, book.recovery(), book.batch.log_index, book.batch.first_ordinal
     by_trader: dict[str, list[bytes]] = {}
     answered: list[bytes] = []  # the items of ``asker``
     for index, (trader, execution, ordinal, event) in enumerate(copies):
-        identity = (recovery, index, base + ordinal)
+        identity = (recovery, log_index, first_ordinal + ordinal)
         if execution not in _ONLY_AS_ANSWER:
             item = pack_event_item(now, identity, event)
             by_trader.setdefault(trader, []).append(item)

@@ -29,7 +29,7 @@ from orderbook.protocol.fields import NoParameters, Parameters
 from orderbook.protocol.versions import VERSION_HEADER
 from orderbook.server.api import openapi
 from orderbook.server.api.http.access import Access, OpenAccess, TokenAccess
-from orderbook.server.api.http.calls import Call, NodeParts, Route
+from orderbook.server.api.http.calls import Call, CredentialReport, NodeParts, Route
 from orderbook.server.api.http.errors import ApiError, error_response, invalid, invalid_by
 from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.api.http.json_input import parser
@@ -41,7 +41,6 @@ from orderbook.server.api.streams.feeds import add_stream_routes
 from orderbook.server.api.streams.order_stream import ORDER_STREAM_STATISTICS, order_stream
 from orderbook.server.api.streams.websockets import MAX_QUEUED_BYTES, ClientSockets
 from orderbook.server.api.web_page import add_page_routes
-from orderbook.server.credentials import NOTHING_LOADED, CredentialReport
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.orders.entry import OrderStreamStatistics
 from raftgroup.archive.writer import Archiver
@@ -89,7 +88,7 @@ def client_application(
     access: Access | None = None,
     max_queued_bytes: int = MAX_QUEUED_BYTES,
     sockets: ClientSockets | None = None,
-    credentials: Callable[[], CredentialReport] = lambda: NOTHING_LOADED,
+    credentials: Callable[[], CredentialReport] = CredentialReport,
     names: NameOwnership | None = None,
     body_seconds: float = BODY_SECONDS,
     page_nodes: Sequence[str] = (),

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from hashlib import blake2b
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, Generic, NamedTuple, TypeVar, cast
 
 import msgpack
 from msgspec import Raw, Struct, field
@@ -26,7 +26,6 @@ from orderbook.server.api.http.access import Access, Grant
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.api.http.scheduler import RequestTurns
-from orderbook.server.credentials import CredentialReport
 from raftgroup.archive.writer import Archiver
 from raftgroup.groups.member import Consistency, GroupMember, QueryResult
 from raftgroup.network.admission import NameOwnership
@@ -226,6 +225,20 @@ def rejection_of(outcomes: Outcomes, command: int) -> Rejected | None:
         if event[0] == EventKind.REJECTED:
             return cast("Rejected", typed(event, sequence))
     return None
+
+
+class CredentialReport(NamedTuple):
+    """The loaded files: their SHA-256 hashes in hexadecimal, and expiry times in seconds since the epoch.
+
+    A chain expires with the first of its certificates. None means not used.
+    """
+
+    certificate: str | None = None
+    certificate_expires: int | None = None
+    client_certificate: str | None = None
+    client_certificate_expires: int | None = None
+    trust: str | None = None
+    token_keys: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

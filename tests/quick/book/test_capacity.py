@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from orderbook.book import AmendOrder, Configure, MemoryUsed, Order, PlaceOrder, Side
 from orderbook.book.messages.constants import (
+    CAPACITY_PER_FINISHED,
     FIRST_ASSIGNED_ID,
     LEVEL_BYTES,
     ORDER_BYTES,
-    ROOM_PER_FINISHED,
     TRADER_BYTES,
 )
 from support.book.market import PAIR, Market, order, restored
@@ -73,7 +73,7 @@ def test_large_traders_leave_trailing_stops_for_small_ones() -> None:
 
 def test_a_trader_that_keeps_many_finished_orders_displaces_only_its_own() -> None:
     market = Market()
-    market.context.machine_bytes = 10 * ROOM_PER_FINISHED
+    market.context.machine_bytes = 10 * CAPACITY_PER_FINISHED
     market.buy(1, 1, at=100, tif="ioc")
     market.do(*[PlaceOrder(order(None, Side.BID, 1, 100, "mallory", tif="ioc"))] * 50)
     assert market.find(1, "bob") is not None
