@@ -26,7 +26,8 @@ This program replicates a counter in a group of one member, and prints a larger 
     asyncio.run(main())
 
 ``raftgroup.api`` lists the exported names. They are imported on first use, so that a program that needs only
-``raftgroup.sessions`` doesn't load Raft and storage, which need a POSIX system.
+the client's half doesn't load Raft and storage, which need a POSIX system. ``raftgroup.lowlevel``
+is the interface for a program that builds its own server around a group.
 """
 
 from importlib import import_module

@@ -25,8 +25,7 @@ from orderbook.cli.framework.program import with_strict_values
 from orderbook.installation import missing_extra
 from orderbook.server import logs
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.network.http_server import HttpServer
-from raftgroup.network.listener import ALL_ADDRESSES
+from raftgroup.lowlevel.network import ALL_ADDRESSES, HttpServer
 from raftgroup.runtime import Runtime
 
 try:  # every installation has this program, also one without the extra

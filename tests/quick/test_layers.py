@@ -23,10 +23,15 @@ MODULES = {
 BASICS = ("packing", "roles", "shares", "runtime", "backoff", "tracing", "codec", "state_machine", "asyncio_runtime")
 LAYERS = (  # a package may import only those before it
     *(f"raftgroup.{name}" for name in (*BASICS, "raft", "storage", "network", "sessions", "streams", "groups")),
-    *("raftgroup.archive", "raftgroup.api"),
+    *("raftgroup.archive", "raftgroup.lowlevel", "raftgroup.api"),
     *(f"orderbook.{name}" for name in ("book", "installation", "protocol", "client", "server", "addons", "exchange")),
     *("orderbook.bench", "orderbook.cli", "orderbook.__main__", "orderbook_operator"),
 )
+INTERFACE = {  # the only modules of the library that the exchange may import; see the docstring of raftgroup.lowlevel
+    *(f"raftgroup.lowlevel.{name}" for name in ("client", "network", "member", "archive")),
+    *(f"raftgroup.{name}" for name in BASICS if name != "codec"),
+    *("raftgroup.raft", "raftgroup.storage", "raftgroup.archive.object_store"),
+}
 FOLDERS = {  # inside of a package, too, a part may import only those before it; all of its folders must be listed
     "raftgroup.groups": ("state", "leader", "admission", "replica", "lifecycle", "member", "administration"),
     "orderbook.book": ("messages", "state", "rules", "reads", "snapshots", "machine"),
@@ -74,6 +79,12 @@ def test_no_package_imports_a_later_one() -> None:
         if LAYERS.index(layer_of(other)) > LAYERS.index(layer_of(module))
     ]
     assert upwards == []
+
+
+def test_the_exchange_imports_only_the_interface_of_the_library() -> None:
+    exchange = [module for module in MODULES if module.startswith("orderbook")]
+    used = {(module, other) for module in exchange for other in imported(module) if other.startswith("raftgroup")}
+    assert [f"{module} imports {other}" for module, other in sorted(used) if other not in INTERFACE] == []
 
 
 def imports_between_parts(package: str) -> dict[tuple[str, str], str]:

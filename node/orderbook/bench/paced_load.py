@@ -14,7 +14,7 @@ from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import LoggedEvent
 from orderbook.protocol.order_frames import BatchAnswer
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 MAX_UNANSWERED = 200  # batches; sending pauses beyond that
 TIMEOUT_SECONDS = 120.0

@@ -23,7 +23,7 @@ from orderbook.client.transport.http import ANSWER_BYTES
 from orderbook.client.transport.mailboxes import MailboxSession
 from orderbook.client.transport.remote import HISTORY_ROWS, Remote, Settings
 from orderbook.protocol.feed_frames import FeedKind
-from raftgroup.sessions.client import SessionClient
+from raftgroup.lowlevel.client import SessionClient
 from raftgroup.tracing import Tracer
 
 if TYPE_CHECKING:

@@ -18,8 +18,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
-from raftgroup.sessions.state import Outcome
+from raftgroup.lowlevel.client import GroupError, Outcome, OutcomeUnknown, RequestRejected, Unavailable
 
 if TYPE_CHECKING:
     from decimal import Decimal

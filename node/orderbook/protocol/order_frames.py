@@ -51,8 +51,8 @@ import msgpack
 import msgspec
 from msgspec import Meta, Raw, Struct
 
+from raftgroup.lowlevel.client import MAX_BODY_BYTES, MAX_COMMANDS
 from raftgroup.packing import Number, PackedEvents
-from raftgroup.sessions.envelope import MAX_BODY_BYTES, MAX_COMMANDS
 
 SUBPROTOCOL = "orderbook.v1.msgpack"
 MAX_REQUEST_BYTES = MAX_BODY_BYTES + 8192

@@ -10,15 +10,19 @@ from orderbook.protocol.tokens import read_private_key
 from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.configuration import ArchiveSection, NodeConfiguration
 from orderbook.server.credentials import CredentialError
-from raftgroup.archive.bucket import Bucket
-from raftgroup.archive.catalog import Retention
-from raftgroup.archive.objects import public_key_of
-from raftgroup.archive.reader import Archive
-from raftgroup.archive.source import ArchiveSource, Destination, Start
-from raftgroup.archive.target import parse_target
-from raftgroup.archive.writer import ArchiveOptions, Archiver
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.options import ReplicaOptions
+from raftgroup.lowlevel.archive import (
+    Archive,
+    ArchiveOptions,
+    Archiver,
+    ArchiveSource,
+    Bucket,
+    Destination,
+    Retention,
+    Start,
+    parse_target,
+    public_key_of,
+)
+from raftgroup.lowlevel.member import GroupMember, ReplicaOptions
 from raftgroup.runtime import Runtime
 from raftgroup.state_machine import ByteStateMachine
 

@@ -32,8 +32,8 @@ from orderbook.protocol.patterns import LOOPBACK
 from orderbook.server.api.http.access import HostNames, host_of
 from orderbook.server.api.streams.websockets import MAX_STREAMS, MAX_STREAMS_PER_PRINCIPAL
 from orderbook.server.initial_market import order_book, parse_asset, parse_pair
-from raftgroup.archive.target import parse_target
-from raftgroup.network.addresses import is_address
+from raftgroup.lowlevel.archive import parse_target
+from raftgroup.lowlevel.client import is_address
 
 ENVIRONMENT_PREFIX = "ORDERBOOK_"
 CLIENT_VARIABLES = (  # read by the commands that connect to nodes

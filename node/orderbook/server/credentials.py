@@ -26,7 +26,7 @@ from cryptography import x509
 from orderbook.protocol.tokens import TokenKeys
 from orderbook.server.api.http.calls import CredentialReport
 from orderbook.server.configuration import NodeConfiguration
-from raftgroup.network.tls import (
+from raftgroup.lowlevel.client import (
     PEER_NAME,
     ReplaceableContext,
     client_listener_context,

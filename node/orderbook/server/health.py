@@ -11,9 +11,9 @@ from orderbook.server.credentials import CredentialWatcher
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.loop_lag import LoopLag
 from orderbook.server.orders.entry import OrderStreamStatistics
-from raftgroup.archive.writer import Archiver
-from raftgroup.groups.member import GroupMember
-from raftgroup.network.peers import Peers
+from raftgroup.lowlevel.archive import Archiver
+from raftgroup.lowlevel.member import GroupMember
+from raftgroup.lowlevel.network import Peers
 
 if TYPE_CHECKING:  # it needs the extra "tracing"
     from orderbook.server.open_telemetry import NodeTracing

@@ -12,7 +12,7 @@ from orderbook.book.messages.events import Rejected
 from orderbook.book.rules.assets import supply_limit
 from orderbook.client.pair_settings import SETTINGS, pair_spec, parse_settings
 from orderbook.protocol import patterns
-from raftgroup.groups.state.settings import Settings, shares
+from raftgroup.lowlevel.member import Settings, shares
 from raftgroup.state_machine import ApplyContext
 
 _STEPS = ("tick", "lot")

@@ -25,7 +25,7 @@ from orderbook.server import local_tls
 from orderbook.server.endpoints import Endpoints, forget_endpoints, read_endpoints
 from orderbook.server.local_directory import process_file
 from raftgroup.asyncio_runtime import end_with_parent
-from raftgroup.network.sockets import DialledSocket
+from raftgroup.lowlevel.client import DialledSocket
 from raftgroup.runtime import Runtime
 from raftgroup.storage import StoreOptions
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from raftgroup.network.certificates import issue_peer, new_authority
+from raftgroup.lowlevel.network import issue_peer, new_authority
 
 CA_FILE = "ca.crt"
 CERTIFICATE_FILE = "tls.crt"

@@ -41,17 +41,9 @@ from orderbook.server.memory import MOST, memory_limit
 from orderbook.server.probes import probe_application
 from orderbook.server.state_logger import StateLogger
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.identity import group_id
-from raftgroup.groups.lifecycle.lifecycle import GroupSetup
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.options import ReplicaOptions
-from raftgroup.groups.replica.snapshots import ContradictoryData
-from raftgroup.network.addresses import join_address
-from raftgroup.network.http_server import HttpServer, room_for_connections
-from raftgroup.network.peers import Peers
-from raftgroup.network.service_records import ServiceLookup
-from raftgroup.network.types import NetworkOptions
-from raftgroup.sessions.envelope import UnknownFormat
+from raftgroup.lowlevel.client import UnknownFormat, join_address
+from raftgroup.lowlevel.member import ContradictoryData, GroupMember, GroupSetup, ReplicaOptions, group_id
+from raftgroup.lowlevel.network import HttpServer, NetworkOptions, Peers, ServiceLookup, connection_capacity
 from raftgroup.storage import DirectoryLocked, Disk, LogCorrupt, StorageError, StoreOptions
 from raftgroup.storage import UnknownFormat as UnknownStorageFormat
 
@@ -196,7 +188,7 @@ class Node:
         self._health.feeds = feeds
         self._health.http = application[HTTP_STATISTICS]
         self._health.order_streams = application[ORDER_STREAM_STATISTICS]
-        slots = room_for_connections(configuration.max_client_connections)
+        slots = connection_capacity(configuration.max_client_connections)
         if slots < configuration.max_client_connections:
             fields = {"max_client_connections": configuration.max_client_connections, "possible": slots}
             logger.warning("the limit of open files is too low for max_client_connections", extra={"fields": fields})

@@ -23,7 +23,7 @@ from aiohttp.typedefs import Handler
 from orderbook.server.api.http.access import HostNames
 from orderbook.server.health import NodeHealth
 from orderbook.server.metrics.exposition import Metrics, Scraper
-from raftgroup.groups.replica.replica import Phase
+from raftgroup.lowlevel.member import Phase
 from raftgroup.runtime import Runtime
 
 STALLED_SECONDS = 5.0

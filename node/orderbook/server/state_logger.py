@@ -12,10 +12,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from orderbook.book import Assets, OrderBook, Pairs
-from raftgroup.groups.leader.leadership import VersionRaise
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica.replica import Phase
-from raftgroup.groups.state.archive_state import Demotion
+from raftgroup.lowlevel.member import Demotion, GroupMember, Phase, VersionRaise
 from raftgroup.runtime import Runtime, Timer
 from raftgroup.storage import OBSTACLES, Health
 

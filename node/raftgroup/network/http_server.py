@@ -257,7 +257,7 @@ def _log_failure(address: str, detail: str) -> None:
     _logger.debug("refused a connection", extra={"fields": {"address": address, "detail": detail}})
 
 
-def room_for_connections(wanted: int) -> int:
+def connection_capacity(wanted: int) -> int:
     """Return ``wanted``, or fewer if the process may not open that many files.
 
     The soft limit of open files is raised if necessary, up to the hard limit.

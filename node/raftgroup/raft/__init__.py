@@ -9,6 +9,7 @@ from raftgroup.raft.errors import (
     ProposalsPaused,
     RaftRequestRejected,
     TooManyUncommitted,
+    TransferReason,
     TransferRejected,
 )
 from raftgroup.raft.membership import decode as decode_configuration
@@ -43,6 +44,7 @@ __all__ = [
     "RaftRole",
     "SnapshotMeta",
     "TooManyUncommitted",
+    "TransferReason",
     "TransferRejected",
     "VoteResult",
     "decode_configuration",

@@ -12,7 +12,7 @@ errors         exceptions, and the errors of a file system that can't grow
 """
 
 from raftgroup.storage.ancestors import add_ancestor, ancestors
-from raftgroup.storage.disk import Disk
+from raftgroup.storage.disk import Disk, sync_descriptor
 from raftgroup.storage.errors import (
     OBSTACLES,
     DirectoryLocked,
@@ -70,4 +70,5 @@ __all__ = [
     "previous_incarnation",
     "obstacle_of",
     "set_aside",
+    "sync_descriptor",
 ]

@@ -25,7 +25,7 @@ from orderbook_operator.manifests.pod_template import (
     container_resources,
     own_environment,
 )
-from raftgroup.network.listener import ALL_ADDRESSES
+from raftgroup.lowlevel.network import ALL_ADDRESSES
 
 SECRETS = "/etc/orderbook"
 DRAIN_SECONDS = 3  # a terminating pod gets connections until all proxies have removed it

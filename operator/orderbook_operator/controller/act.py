@@ -52,7 +52,7 @@ from orderbook_operator.policy.actions import (
     SetFinalizer,
     TransferLeadership,
 )
-from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.lowlevel.client import GroupError, Unavailable
 
 RECLAIM_ATTEMPTS = 3
 

@@ -38,9 +38,8 @@ from orderbook_operator.policy.observation import (
     ObservedSecret,
     PairDefinition,
 )
-from raftgroup.network.addresses import join_address
+from raftgroup.lowlevel.client import GroupError, join_address
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError
 
 Json = dict[str, Any]
 

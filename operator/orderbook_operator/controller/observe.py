@@ -58,7 +58,7 @@ from orderbook_operator.policy.from_manifests import (
     volumes_on_lost_nodes,
 )
 from orderbook_operator.policy.observation import Identity, Observation, ObservedGroup, ObservedNode, ObservedSecret
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 OWNED_KINDS = (STATEFUL_SET, DEPLOYMENT, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, SERVICE_ACCOUNT)
 ADDON_KINDS = (DEPLOYMENT, SERVICE, NETWORK_POLICY)

@@ -14,7 +14,7 @@ from orderbook_operator.policy.decision import Reason, Wait
 from orderbook_operator.policy.from_manifests import epoch
 from orderbook_operator.policy.observation import Observation, ObservedClaim, ObservedPod
 from orderbook_operator.policy.quorum import down
-from raftgroup.groups.identity import group_id
+from raftgroup.lowlevel.member import group_id
 from raftgroup.storage import OBSTACLES
 
 _STARTING = ("", "ContainerCreating", "PodInitializing", "Pending")

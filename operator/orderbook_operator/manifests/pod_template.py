@@ -18,7 +18,7 @@ from orderbook_operator.api.pod_settings import MEMBER_MEMORY, Resources
 from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.api.scalars import Duration, Quantity
 from orderbook_operator.manifests.metadata import document
-from raftgroup.network.listener import ALL_ADDRESSES
+from raftgroup.lowlevel.network import ALL_ADDRESSES
 
 USER = 10001  # the user in the image, and owner of the volume
 GRACE_SECONDS = 30

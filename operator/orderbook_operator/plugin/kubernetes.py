@@ -32,7 +32,7 @@ from orderbook_operator.controller.cluster import (
     Unreachable,
 )
 from orderbook_operator.plugin.options import Location
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 SERVICE_ACCOUNT_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 FORBIDDEN = (401, 403)

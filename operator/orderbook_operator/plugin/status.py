@@ -35,7 +35,7 @@ from orderbook_operator.plugin.options import (
     TokenFile,
 )
 from orderbook_operator.policy.observation import ObservedPod
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 Json = dict[str, Any]
 

@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 
-from raftgroup.network.certificates import BACKDATED_SECONDS
+from raftgroup.lowlevel.network import BACKDATED_SECONDS
 
 _Kind = TypeVar("_Kind", bound=x509.ExtensionType)
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")

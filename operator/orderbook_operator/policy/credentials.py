@@ -53,8 +53,7 @@ from orderbook_operator.api.resource import OrderBookGroup
 from orderbook_operator.policy.actions import Action, CreateSecret, ReplaceSecret
 from orderbook_operator.policy.certificates import Certificate, read_bundle, read_certificate
 from orderbook_operator.policy.observation import LoadedCredentials, Observation, ObservedSecret
-from raftgroup.network import certificates
-from raftgroup.network.certificates import Issued
+from raftgroup.lowlevel.network import Issued, issue_peer, issue_server, new_authority
 
 DAY = 86400
 AUTHORITY_LIFETIME = 3650 * DAY
@@ -374,7 +373,7 @@ def _add_keys(signers: Authority, group: OrderBookGroup, now: float, random_byte
 
 def _add_authority(signers: Authority, group: OrderBookGroup, now: float, random_bytes: RandomBytes) -> Authority:
     created = _created(now, (known.created for known in signers.authorities))
-    issued = certificates.new_authority(f"{group.name} authority {created}", now, AUTHORITY_LIFETIME, random_bytes)
+    issued = new_authority(f"{group.name} authority {created}", now, AUTHORITY_LIFETIME, random_bytes)
     return replace(signers, authorities=(*signers.authorities, CertificateAuthority(created, issued)))
 
 
@@ -452,8 +451,8 @@ def _issue(
 ) -> dict[str, bytes]:
     lifetime = min(CERTIFICATE_LIFETIME, signer.certificate.ends - now)
     peers, clients = _hosts(group)
-    peer = certificates.issue_peer(signer.issued, f"{group.name} peer", peers, now, lifetime, random_bytes)
-    client = certificates.issue_server(signer.issued, f"{group.name} clients", clients, now, lifetime, random_bytes)
+    peer = issue_peer(signer.issued, f"{group.name} peer", peers, now, lifetime, random_bytes)
+    client = issue_server(signer.issued, f"{group.name} clients", clients, now, lifetime, random_bytes)
     return {
         names.PEER_CERTIFICATE: peer.certificate.encode(),
         names.PEER_KEY: peer.key.encode(),
@@ -542,5 +541,5 @@ def addon_certificate(
     if _may_keep(_read_pair(stored, *files), signer, hosts, now):
         return {file: stored[file] for file in files}
     subject = f"{observed.name} {addon}"
-    issued = certificates.issue_server(signer.issued, subject, hosts, now, CERTIFICATE_LIFETIME, random_bytes)
+    issued = issue_server(signer.issued, subject, hosts, now, CERTIFICATE_LIFETIME, random_bytes)
     return {files[0]: issued.certificate.encode(), files[1]: issued.key.encode()}

@@ -189,7 +189,7 @@ def test_a_trial_handshake_ends_after_ten_turns():
 def test_640_descriptors_are_left_for_peers_and_files(monkeypatch, soft, hard, room):
     monkeypatch.setattr(resource, "getrlimit", lambda kind: (soft, hard))
     monkeypatch.setattr(resource, "setrlimit", Mock())
-    assert http_server.room_for_connections(1000) == room
+    assert http_server.connection_capacity(1000) == room
     assert resource.setrlimit.called is (soft < hard)
 
 

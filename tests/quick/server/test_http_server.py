@@ -25,7 +25,7 @@ from raftgroup.network.http_server import (
     RESERVED_DESCRIPTORS,
     HttpServer,
     JsonResponse,
-    room_for_connections,
+    connection_capacity,
 )
 from support.groups.members import SECONDS, Members
 from support.server.tokens import Minter
@@ -242,5 +242,5 @@ def test_the_limit_of_connections_leaves_file_descriptors_for_the_node(
     set_to: list[tuple[int, int]] = []
     monkeypatch.setattr(http_server.resource, "getrlimit", lambda _which: limits)
     monkeypatch.setattr(http_server.resource, "setrlimit", lambda _which, new: set_to.append(new))
-    assert room_for_connections(4096) == room
+    assert connection_capacity(4096) == room
     assert set_to == ([] if raised is None else [raised])

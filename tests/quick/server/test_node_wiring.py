@@ -48,7 +48,7 @@ def parts(monkeypatch):
     for name in PARTS:
         monkeypatch.setattr(module, name, getattr(parts, name))
     monkeypatch.setattr("orderbook.server.open_telemetry.NodeTracing", parts.NodeTracing)
-    monkeypatch.setattr(module, "room_for_connections", lambda wanted: min(wanted, 1000))
+    monkeypatch.setattr(module, "connection_capacity", lambda wanted: min(wanted, 1000))
     monkeypatch.setattr(module, "memory_limit", lambda: 512 * MIB)
     parts.group, parts.server = AsyncMock(), AsyncMock()
     parts.GroupMember.open = AsyncMock(return_value=parts.group)

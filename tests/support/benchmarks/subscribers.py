@@ -30,7 +30,7 @@ from orderbook.bench.nodes import (
 )
 from orderbook.protocol.feed_frames import MSGPACK_SUBPROTOCOL, FeedFrameKind, unpack_feed_frame
 from orderbook.server.local_group import LocalGroup
-from raftgroup.network.http_server import room_for_connections
+from raftgroup.network.http_server import connection_capacity
 from support.benchmarks.http_orders import MIX, Dialler, post_orders_in_child
 
 PROBES = 4
@@ -176,7 +176,7 @@ async def _subscribe(
     group: LocalGroup, address: str, count: int, opened: AsyncExitStack
 ) -> tuple[list[Sink], list[Probe]]:
     """Connect ``count`` subscribers. The probes are spread evenly, since a node serves subscribers in order."""
-    room_for_connections(count)
+    connection_capacity(count)
     http, dialler = await opened.enter_async_context(group.http_session()), Dialler(address, group.ca)
     probed = {(count - 1) * number // (PROBES - 1) for number in range(PROBES)}
     sinks: list[Sink] = []

@@ -17,7 +17,7 @@ from collections.abc import Callable
 
 from orderbook.book import Command, CommandResult
 from orderbook.client.async_client import AsyncClient
-from raftgroup.sessions.errors import RequestRejected
+from raftgroup.lowlevel.client import RequestRejected
 
 MAX_STREAMS = 256
 BUSY_COMMANDS = 3

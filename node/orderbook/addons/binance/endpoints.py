@@ -24,10 +24,9 @@ from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import Proxies, RateLimit, client_address
 from orderbook.addons.binance.venue import Reader, Venue
 from orderbook.addons.gateway.keys import ApiKey, Keys
-from raftgroup.groups.admission.fair_queue import Budgets
-from raftgroup.network.connection_slots import network_of
-from raftgroup.network.http_server import mark_authenticated
-from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.lowlevel.client import GroupError, Unavailable
+from raftgroup.lowlevel.member import Budgets
+from raftgroup.lowlevel.network import mark_authenticated, network_of
 
 MAX_WAITING = 8192  # an address reaches its share of them only with the requests of clients that have left
 logger = logging.getLogger("orderbook.gateway")

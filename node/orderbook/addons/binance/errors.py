@@ -17,8 +17,7 @@ from typing import Any
 
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected, CommandRejected
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
-from raftgroup.sessions.state import Outcome
+from raftgroup.lowlevel.client import GroupError, Outcome, OutcomeUnknown, RequestRejected, Unavailable
 
 RETRY_MS = 1_000
 NO_HISTORY = "no_history"

@@ -25,7 +25,7 @@ from orderbook.book.messages.raw_events import position_of
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected
 from orderbook.protocol.market_data import BookDelta, Depth, FeedBroken, LoggedEvent, ResumeToken, SubscriptionRejected
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 SPEEDS = {"@100ms": 100, "@1000ms": 1000, "": 1000}  # the end of a stream's name: milliseconds between updates
 PARTIAL_DEPTHS = (5, 10, 20)

@@ -14,7 +14,7 @@ from orderbook.addons.binance.endpoints import ENDPOINTS, Answer, Dispatcher, En
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.binance.parameters import Parameters, unique
 from orderbook.addons.binance.time_units import in_microseconds, wants_microseconds
-from raftgroup.network.http_server import REQUEST_SECONDS, JsonResponse
+from raftgroup.lowlevel.network import REQUEST_SECONDS, JsonResponse
 
 KEY_HEADER = "X-MBX-APIKEY"
 UNIT_HEADER = "X-MBX-TIME-UNIT"

@@ -23,8 +23,7 @@ from orderbook.addons.binance.venue import Venue
 from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.addons.gateway.access import TIMEOUT_SECONDS
 from orderbook.addons.gateway.process import GatewayProcess, ProcessSettings
-from raftgroup.network.connection_slots import ConnectionSlots
-from raftgroup.network.http_server import HttpServer, room_for_connections
+from raftgroup.lowlevel.network import ConnectionSlots, HttpServer, connection_capacity
 from raftgroup.runtime import Runtime
 
 CONNECTIONS = 4096  # of clients; each can need another one to a node
@@ -56,7 +55,7 @@ class Gateway(GatewayProcess):
         application = rest.application(self._dispatcher)
         for path in ("/ws-api/v3", "/ws", "/ws/{names:.*}", "/stream", "/stream/{names:.*}"):
             application.router.add_get(path, self._serve_socket, allow_head=False)
-        slots = room_for_connections(2 * CONNECTIONS) // 4
+        slots = connection_capacity(2 * CONNECTIONS) // 4
         # A proxy has half of the slots, and needs some of them for requests.
         self._totals = Totals(forwarded=ConnectionSlots(slots * 3 // 8) if settings.proxies else None)
         self.server = HttpServer(

@@ -15,10 +15,9 @@ from aiohttp import WSCloseCode, WSMsgType, web
 
 from orderbook.addons.binance.errors import Code, SpotError
 from orderbook.addons.gateway.keys import ApiKey
-from raftgroup.groups.admission.fair_queue import Budgets
-from raftgroup.network.connection_slots import ConnectionSlots
-from raftgroup.network.http_server import mark_authenticated, mark_processed
-from raftgroup.network.sockets import AcceptedSocket, write_now
+from raftgroup.lowlevel.client import AcceptedSocket, write_now
+from raftgroup.lowlevel.member import Budgets
+from raftgroup.lowlevel.network import ConnectionSlots, mark_authenticated, mark_processed
 
 MAX_MESSAGE_BYTES = 32 << 10
 MAX_UNREAD_BYTES = 2 * MAX_MESSAGE_BYTES  # of a stranger; aiohttp parses at once all frames that arrive together

@@ -18,7 +18,7 @@ from orderbook.addons.gateway.access import STREAM_OBSERVER
 from orderbook.client.backend import Document
 from orderbook.client.pairs import Step
 from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE, SECOND, Candle
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 AVERAGE_MINUTES = 5
 _PERCENT_STEP = Step(Decimal("0.001"), "the step of a percentage")

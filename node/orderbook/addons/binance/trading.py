@@ -27,7 +27,7 @@ from orderbook.book.messages.events import Cancelled
 from orderbook.book.messages.results import CommandResult
 from orderbook.client.backend import Document
 from orderbook.client.errors import CommandRejected
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown
+from raftgroup.lowlevel.client import GroupError, OutcomeUnknown
 
 logger = logging.getLogger("orderbook.gateway")
 

@@ -35,7 +35,7 @@ from orderbook.book import (
 from orderbook.book.messages.raw_events import traders_of
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
-from raftgroup.sessions.errors import GroupError, Unavailable
+from raftgroup.lowlevel.client import GroupError, Unavailable
 
 BALANCE_SECONDS = 0.05  # between two reads of a trader's balances
 _RETRY_SECONDS = 1.0

@@ -19,8 +19,8 @@ from orderbook.client.backend import Document
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.routes import pairs_of
 from orderbook.server.api.http.scheduler import RequestTurns
+from raftgroup.lowlevel.client import GroupError, Unavailable
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError, Unavailable
 
 STRANGERS_REQUESTS = 512  # in progress; below a principal's share at a node, where all are the observer
 STRANGERS_SECONDS = 0.0002  # in a turn of the event loop; a trader's request needs several turns

@@ -32,7 +32,7 @@ from orderbook.addons.gateway.keys import FixKey, SessionKind
 from orderbook.book import Command, MailboxItem, Orders, OrderState
 from orderbook.client.errors import GroupError, MailboxLost, RequestRejected
 from orderbook.client.transport.mailboxes import MailboxSession
-from raftgroup.network.listener import UNREAD_SECONDS, Accepted
+from raftgroup.lowlevel.network import UNREAD_SECONDS, Accepted
 from raftgroup.runtime import Runtime
 
 SLICE_BYTES = 16 << 10

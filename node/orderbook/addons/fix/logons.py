@@ -11,7 +11,7 @@ from collections import Counter
 from orderbook.addons.fix.codec import Message
 from orderbook.addons.fix.tags import Tag
 from orderbook.addons.gateway.keys import FixKey, Keys
-from raftgroup.network.connection_slots import network_of
+from raftgroup.lowlevel.network import network_of
 
 GUESSES = 10
 WINDOW_MS = 10_000

@@ -20,8 +20,8 @@ from orderbook.addons.gateway.market_feed import LISTING_EVENTS, RETRY_SECONDS, 
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.pairs import Pair
 from orderbook.protocol.market_data import Depth, FeedBroken, SubscriptionRejected
+from raftgroup.lowlevel.client import GroupError
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError
 
 OUTAGE_SECONDS = 6.0
 WAITING_REQUESTS = 1000  # of a connection

@@ -27,10 +27,8 @@ from orderbook.addons.gateway.access import STREAM_OBSERVER, TIMEOUT_SECONDS, Ac
 from orderbook.addons.gateway.keys import FixKey, SessionKind
 from orderbook.addons.gateway.process import GatewayProcess, ProcessSettings
 from orderbook.client.errors import ApiRejected, GroupError
-from raftgroup.network.addresses import join_address
-from raftgroup.network.connection_slots import ConnectionSlots
-from raftgroup.network.http_server import room_for_connections
-from raftgroup.network.listener import Listener
+from raftgroup.lowlevel.client import join_address
+from raftgroup.lowlevel.network import ConnectionSlots, Listener, connection_capacity
 from raftgroup.runtime import Runtime
 
 COMP_ID = "ORDERBOOK"
@@ -80,7 +78,7 @@ class Gateway(GatewayProcess):
             self._connections.add,
             self._on_closed,
         )
-        slots, connect = room_for_connections(4 * SESSIONS) // 4, partial(Connection, self._shared)
+        slots, connect = connection_capacity(4 * SESSIONS) // 4, partial(Connection, self._shared)
         self.listener = Listener(runtime, connect, self._tls, self._on_failure, ConnectionSlots(slots, slots))
 
     def _create_metrics(self) -> None:

@@ -10,8 +10,8 @@ import aiohttp
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.credentials import ClientCredentials
 from orderbook.protocol import tokens
+from raftgroup.lowlevel.client import GroupError
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError
 
 OBSERVER = "@gateway"
 STREAM_OBSERVER = "@gateway-streams"  # its queries don't wait behind the requests of clients without a key

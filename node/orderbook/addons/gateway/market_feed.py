@@ -12,8 +12,8 @@ from orderbook.client.async_client import AsyncClient
 from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Depth, LoggedEvent, ResumeToken
+from raftgroup.lowlevel.client import GroupError, Unavailable
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError, Unavailable
 
 RETRY_SECONDS = 1.0
 LISTING_EVENTS = {

@@ -23,9 +23,8 @@ from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge, Pro
 from orderbook.addons.gateway.access import Access, Issuer
 from orderbook.addons.gateway.keys import Keys
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
-from raftgroup.network.http_server import HttpServer
-from raftgroup.network.sockets import DialledSocket
-from raftgroup.network.tls import ReplaceableContext, client_listener_context
+from raftgroup.lowlevel.client import DialledSocket, ReplaceableContext, client_listener_context
+from raftgroup.lowlevel.network import HttpServer
 from raftgroup.runtime import Runtime
 
 RELOAD_SECONDS = 1.0

@@ -11,11 +11,18 @@ from contextlib import aclosing
 from typing import NamedTuple
 
 from orderbook.protocol.responses import GroupResponse
-from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
-from raftgroup.archive.catalog import Catalog, Chain, lineage
-from raftgroup.archive.objects import LogName, SnapshotName
-from raftgroup.archive.reader import Archive
-from raftgroup.groups.state.archive_state import Branch
+from raftgroup.lowlevel.archive import (
+    Archive,
+    ArchiveError,
+    Bucket,
+    Catalog,
+    Chain,
+    LogName,
+    Reason,
+    SnapshotName,
+    lineage,
+)
+from raftgroup.lowlevel.member import Branch
 
 NO_END = 1 << 63
 

@@ -25,10 +25,10 @@ from orderbook.book import Assets, Fills, Pairs
 from orderbook.client.errors import ApiRejected
 from orderbook.protocol.market_data import Reset, SubscriptionRejected
 from orderbook.protocol.responses import GroupResponse
-from raftgroup.archive.bucket import ArchiveError
 from raftgroup.backoff import Backoff
+from raftgroup.lowlevel.archive import ArchiveError
+from raftgroup.lowlevel.client import GroupError, Unavailable
 from raftgroup.runtime import Conditions, Runtime
-from raftgroup.sessions.errors import GroupError, Unavailable
 
 EXPIRY_SECONDS = 0.05  # after each batch
 EXPIRY_CHECK_SECONDS = 60.0

@@ -29,9 +29,9 @@ from orderbook.protocol import history_queries as queries
 from orderbook.server import logs
 from orderbook.server.credentials import CredentialFiles, CredentialWatcher, load
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.network.http_server import HttpServer, JsonResponse, mark_authenticated
+from raftgroup.lowlevel.client import GroupError
+from raftgroup.lowlevel.network import HttpServer, JsonResponse, mark_authenticated
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError
 
 ASK_SECONDS = 1.0  # between the requests that wrong secrets cause
 

@@ -13,7 +13,7 @@ from functools import partial
 from orderbook.addons.history import reader
 from orderbook.addons.history.database import READERS, Database
 from orderbook.protocol.history_queries import Request
-from raftgroup.groups.admission.fair_queue import FairQueue, Flow
+from raftgroup.lowlevel.member import FairQueue, Flow
 from raftgroup.runtime import Runtime
 
 _Waiting = tuple[Request, asyncio.Future[reader.Document]]

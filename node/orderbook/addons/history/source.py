@@ -26,14 +26,11 @@ from orderbook.protocol.feed_frames import AUDITED, Audited, FeedKind
 from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
 from orderbook.protocol.versions import version_note
 from orderbook.server.feeds.audit import Trail
-from raftgroup.archive.bucket import ArchiveError, Reason
-from raftgroup.archive.catalog import Chain
-from raftgroup.archive.objects import Damaged, LogName
-from raftgroup.archive.replay import Replay
-from raftgroup.groups.state.replicated import Applied, ReplicatedState
+from raftgroup.lowlevel.archive import ArchiveError, Chain, Damaged, LogName, Reason, Replay
+from raftgroup.lowlevel.client import GroupError
+from raftgroup.lowlevel.member import Applied, ReplicatedState
 from raftgroup.raft import Entry as LogEntry
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError
 from raftgroup.state_machine import RawEvent
 
 BATCH_EVENTS = 5000  # a batch ends with the entry that exceeds this

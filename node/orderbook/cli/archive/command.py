@@ -27,18 +27,23 @@ from orderbook.cli.framework.program import Subcommands, check_pattern
 from orderbook.cli.framework.tables import PlainTable, printable, show, show_values
 from orderbook.cli.venue.tokens import parse_duration
 from orderbook.protocol import patterns
-from raftgroup.archive.bucket import ArchiveError, Reason
-from raftgroup.archive.catalog import Catalog
-from raftgroup.archive.fences import read_fence
-from raftgroup.archive.objects import Log, Snapshot
-from raftgroup.archive.reader import Archive
-from raftgroup.archive.replay import Replay
-from raftgroup.archive.replay import verify as verify_chain
-from raftgroup.archive.target import END, Target, parse_target, time_text
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.groups.lifecycle.source import prepare_directories
-from raftgroup.groups.state.archive_state import Origin
-from raftgroup.groups.state.replicated import ReplicatedState
+from raftgroup.lowlevel.archive import (
+    END,
+    Archive,
+    ArchiveError,
+    Catalog,
+    Log,
+    Reason,
+    Replay,
+    Snapshot,
+    Target,
+    parse_target,
+    read_fence,
+    time_text,
+)
+from raftgroup.lowlevel.archive import verify as verify_chain
+from raftgroup.lowlevel.member import Origin, ReplicatedState, prepare_directories
 from raftgroup.runtime import Runtime
 from raftgroup.storage import Disk
 

@@ -20,7 +20,7 @@ from orderbook.cli.framework.tables import print_json, print_result, printable
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol import patterns
 from orderbook.protocol.archive_responses import PromotionResponse
-from raftgroup.archive.target import time_text
+from raftgroup.lowlevel.archive import time_text
 
 
 def demote(node: Nodes = DEFAULT_NODES, timeout: Timeout = 15.0, as_json: AsJson = False) -> None:

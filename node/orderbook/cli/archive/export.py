@@ -11,16 +11,21 @@ from typing import Any
 
 from orderbook.book import EventKind, OrderBook, to_json
 from orderbook.server.feeds.audit import Trail
-from raftgroup.archive.bucket import ArchiveError, Reason
-from raftgroup.archive.catalog import Catalog, gap_error
-from raftgroup.archive.reader import Archive, index_of
-from raftgroup.archive.replay import Replay
-from raftgroup.archive.target import Target, time_text
-from raftgroup.groups.state.replicated import Applied
+from raftgroup.lowlevel.archive import (
+    Archive,
+    ArchiveError,
+    Catalog,
+    Reason,
+    Replay,
+    Target,
+    gap_error,
+    index_of,
+    time_text,
+)
+from raftgroup.lowlevel.client import Proposal, Result
+from raftgroup.lowlevel.member import Applied
 from raftgroup.raft import Entry
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.envelope import Proposal
-from raftgroup.sessions.state import Result
 from raftgroup.state_machine import RawEvent
 
 Record = dict[str, Any]

@@ -9,7 +9,7 @@ import typer
 
 from orderbook.cli.framework.program import option_parser
 from orderbook.protocol.periods import Period, local_time
-from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
+from raftgroup.lowlevel.client import MAX_KEY_BYTES, is_key
 
 
 def _parse_key(text: str) -> str:

@@ -23,7 +23,7 @@ from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Result
 from orderbook.client.errors import ApiRejected, GroupError, Unavailable
 from orderbook.protocol.responses import GroupResponse, RecoveryResponse
-from raftgroup.raft.errors import TransferReason
+from raftgroup.raft import TransferReason
 
 CATCH_UP_SECONDS = 60.0
 POLL_SECONDS = 0.1

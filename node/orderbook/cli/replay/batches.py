@@ -19,7 +19,7 @@ import msgpack
 from orderbook.book import DefinePair, PairSpec
 from orderbook.book.messages.constants import MAX_COMMAND_BYTES, MAX_TRADER
 from orderbook.cli.match.matcher import InvalidLine, Line
-from raftgroup.sessions.envelope import MAX_BODY_BYTES
+from raftgroup.lowlevel.client import MAX_BODY_BYTES
 
 NO_LINE = 0
 _MAX_TEXT = 1000  # more than any field of the book allows

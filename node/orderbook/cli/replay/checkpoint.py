@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Self
 
 from orderbook.cli.framework.output import required
-from raftgroup.storage.disk import sync_descriptor
+from raftgroup.storage import sync_descriptor
 
 VERSION = 2
 _CHUNK_BYTES = 1 << 20

@@ -29,9 +29,15 @@ from orderbook.client.async_client import AsyncClient
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import Depth
 from raftgroup.backoff import Backoff
-from raftgroup.sessions.client import Opened, SessionClient, SessionLost
-from raftgroup.sessions.envelope import MAX_COMMANDS
-from raftgroup.sessions.errors import GroupError, RequestRejected, Unavailable
+from raftgroup.lowlevel.client import (
+    MAX_COMMANDS,
+    GroupError,
+    Opened,
+    RequestRejected,
+    SessionClient,
+    SessionLost,
+    Unavailable,
+)
 
 EXIT_INTERRUPTED = 130
 SESSION_TIMEOUT_MS = 3_600_000  # how long an interrupted replay can be resumed

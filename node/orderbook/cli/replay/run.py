@@ -19,11 +19,10 @@ from orderbook.cli.match.files import event_line
 from orderbook.cli.replay.batches import NO_LINE, Batch
 from orderbook.cli.replay.checkpoint import Checkpoint, CheckpointError
 from orderbook.protocol.order_frames import BatchAnswer
+from raftgroup.lowlevel.client import GroupError, SessionClient, Unavailable
 from raftgroup.runtime import Conditions
-from raftgroup.sessions.client import SessionClient
-from raftgroup.sessions.errors import GroupError, Unavailable
 from raftgroup.state_machine import RawEvent
-from raftgroup.storage.disk import sync_descriptor
+from raftgroup.storage import sync_descriptor
 
 WINDOW = 64  # batches that are sent and not recorded yet
 CHECKPOINT_SECONDS = 0.2

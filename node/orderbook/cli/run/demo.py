@@ -27,7 +27,7 @@ from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import LoggedEvent
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 PAIR = "ETH/USDC"
 NODES = 3

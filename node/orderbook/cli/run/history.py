@@ -14,7 +14,7 @@ from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_REJECTED, Nod
 from orderbook.protocol import patterns
 from orderbook.protocol.candles import DAY
 from orderbook.server.credentials import CredentialError, CredentialFiles
-from raftgroup.archive.bucket import Bucket
+from raftgroup.lowlevel.archive import Bucket
 
 MIN_MEGABYTES = 50  # the free part of a smaller file can be too small for a batch of entries
 

@@ -29,7 +29,7 @@ from orderbook.server.initial_market import order_book, with_steps
 from orderbook.server.local_directory import AlreadyRunning, announce, check_not_running, owning
 from orderbook.server.local_group import LocalGroup, NodeDied, NodeProcess, ServiceProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 KEY_FILE = "group.key"
 ARCHIVE_KEY_FILE = "archive.pem"

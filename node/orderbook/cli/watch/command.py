@@ -24,7 +24,7 @@ from orderbook.client.errors import Unreachable
 from orderbook.client.transport.feed import Feed
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import FeedBroken, SubscriptionRejected
-from raftgroup.sessions.errors import GroupError
+from raftgroup.lowlevel.client import GroupError
 
 EARLIER_TRADES = 100
 POLL_SECONDS = 0.5  # between two requests for a node's status

@@ -20,8 +20,8 @@ from orderbook.client.errors import GroupError, OutcomeUnknown, Unavailable, Unr
 from orderbook.client.transport.order_stream import OrderStream
 from orderbook.protocol.order_frames import BatchAnswer
 from orderbook.protocol.versions import unreadable
+from raftgroup.lowlevel.client import SessionClient
 from raftgroup.runtime import Conditions, Runtime, Timer
-from raftgroup.sessions.client import SessionClient
 from raftgroup.tracing import Kind, Span, Tracer
 
 BATCH_COMMANDS = 1000

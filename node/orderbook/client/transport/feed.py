@@ -44,8 +44,8 @@ from orderbook.protocol.market_data import (
 )
 from orderbook.protocol.versions import INCOMPATIBLE, unreadable
 from raftgroup.backoff import Backoff
+from raftgroup.lowlevel.client import StreamWhen
 from raftgroup.runtime import Conditions, Runtime
-from raftgroup.streams.when import StreamWhen
 
 T = TypeVar("T")
 UNKNOWN_PAIR = "unknown_pair"

@@ -27,9 +27,8 @@ from orderbook.client.credentials import ANONYMOUS, ClientCredentials
 from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized, Unreachable, advice_for
 from orderbook.protocol.versions import VERSION_HEADER, unreadable, version_note
 from raftgroup.backoff import Backoff
+from raftgroup.lowlevel.client import MAX_KEY_BYTES, GroupError, OutcomeUnknown, Unavailable, is_key
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
-from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
 
 Document = dict[str, Any]
 

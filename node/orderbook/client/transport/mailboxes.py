@@ -28,8 +28,8 @@ from orderbook.client.transport.batches import CLOSE_SECONDS, Batches
 from orderbook.client.transport.order_stream import OrderStream
 from orderbook.protocol.order_frames import BatchAnswer, ItemsReply
 from orderbook.protocol.versions import unreadable
+from raftgroup.lowlevel.client import SessionClient
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.client import SessionClient
 
 TIMEOUT_MS = 5000  # after the death of a gateway, its mailboxes are in use for so long
 PING_SECONDS = 1.0  # a node without power must be noticed within that timeout

@@ -41,12 +41,21 @@ from orderbook.protocol.order_frames import (
 )
 from orderbook.protocol.versions import INCOMPATIBLE, unreadable, version_note
 from raftgroup.backoff import Backoff
-from raftgroup.network.sockets import CLOSED_TYPES, DialledSocket, write_now
-from raftgroup.network.tls import describe_tls_error, tls_failure
+from raftgroup.lowlevel.client import (
+    CLOSED_TYPES,
+    Answered,
+    DialledSocket,
+    GroupError,
+    Opened,
+    Outcome,
+    OutcomeUnknown,
+    RequestRejected,
+    Unavailable,
+    describe_tls_error,
+    tls_failure,
+    write_now,
+)
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.client import Answered, Opened
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected, Unavailable
-from raftgroup.sessions.state import Outcome
 from raftgroup.tracing import Context
 
 UNAVAILABLE_SECONDS = 1.0  # leave a node that has only replied with Unavailable for so long

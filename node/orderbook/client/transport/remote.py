@@ -27,8 +27,7 @@ from orderbook.client.transport.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.versions import version_note
 from raftgroup.asyncio_runtime import AsyncioRuntime
-from raftgroup.network.sockets import DialledSocket
-from raftgroup.sessions.client import SessionClient
+from raftgroup.lowlevel.client import DialledSocket, SessionClient
 from raftgroup.tracing import Tracer
 
 HISTORY_ROWS = 1000  # in an answer

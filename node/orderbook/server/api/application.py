@@ -43,13 +43,11 @@ from orderbook.server.api.streams.websockets import MAX_QUEUED_BYTES, ClientSock
 from orderbook.server.api.web_page import add_page_routes
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.orders.entry import OrderStreamStatistics
-from raftgroup.archive.writer import Archiver
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.statistics import Histogram
-from raftgroup.network.admission import NameOwnership
-from raftgroup.network.http_server import DIRECT_ROUTES, JsonResponse
+from raftgroup.lowlevel.archive import Archiver
+from raftgroup.lowlevel.client import MAX_KEY_BYTES, is_key
+from raftgroup.lowlevel.member import GroupMember, Histogram
+from raftgroup.lowlevel.network import DIRECT_ROUTES, JsonResponse, NameOwnership
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.idempotency_keys import MAX_KEY_BYTES, is_key
 from raftgroup.tracing import TRACEPARENT, TRACESTATE, Context
 
 MAX_BODY_BYTES = 1 << 20

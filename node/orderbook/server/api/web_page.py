@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from aiohttp import ETag, web
 
-from raftgroup.network.http_server import JsonResponse
+from raftgroup.lowlevel.network import JsonResponse
 
 _TYPES = {
     ".css": "text/css",

@@ -15,14 +15,13 @@ from typing import Any
 
 from orderbook.book import EventKind, to_json
 from orderbook.protocol.feed_frames import Audited
-from raftgroup.archive.target import time_text
-from raftgroup.groups.state.archive_state import ArchiveState, Left, decode_record
-from raftgroup.groups.state.archive_state import Change as ArchiveChange
-from raftgroup.groups.state.replicated import Applied, ReplicatedState, Sender
+from raftgroup.lowlevel.archive import time_text
+from raftgroup.lowlevel.client import CLIENT_TYPES, EntryType
+from raftgroup.lowlevel.member import Applied, ArchiveState, Left, ReplicatedState, Sender, decode_record
+from raftgroup.lowlevel.member import Change as ArchiveChange
 from raftgroup.packing import unpack
 from raftgroup.raft import Entry, EntryKind, decode_configuration
 from raftgroup.roles import Role
-from raftgroup.sessions.envelope import CLIENT_TYPES, EntryType
 from raftgroup.state_machine import RawEvent
 
 Change = tuple[str, str, dict[str, Any]]  # of the group: principal, event, detail

@@ -18,7 +18,7 @@ from orderbook.protocol.market_data import EventSequence
 from orderbook.server.feeds.audit import audited
 from orderbook.server.feeds.recent_events import EVENT_BYTES, AppliedEvents, RecentEvents
 from orderbook.server.feeds.view import Excerpt, Frame, ViewKey
-from raftgroup.network.sockets import websocket_frame
+from raftgroup.lowlevel.client import websocket_frame
 from raftgroup.roles import Role
 from raftgroup.state_machine import RawEvent
 

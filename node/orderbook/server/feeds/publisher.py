@@ -35,13 +35,11 @@ from orderbook.server.feeds.encoding import encode_feed_frame
 from orderbook.server.feeds.packets import Packet, PacketCache, SubscriberConnection, public_events, with_audit_trail
 from orderbook.server.feeds.recent_events import EVENT_BYTES, RecentEvents
 from orderbook.server.feeds.view import ViewKey
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica.replica import Phase
-from raftgroup.groups.state.replicated import Applied, ReplicatedState
+from raftgroup.lowlevel.client import Unavailable
+from raftgroup.lowlevel.member import Applied, GroupMember, Phase, ReplicatedState
 from raftgroup.raft import Entry
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime, Timer
-from raftgroup.sessions.errors import Unavailable
 from raftgroup.tracing import MalformedContext, Span, Tracer, context_of
 
 PAUSE_FACTOR = 6  # the pause after a round, as a multiple of its duration

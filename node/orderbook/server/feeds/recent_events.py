@@ -14,7 +14,7 @@ from operator import itemgetter
 from typing import Any, NamedTuple
 
 from orderbook.server.feeds.audit import Change
-from raftgroup.groups.state.replicated import Sender
+from raftgroup.lowlevel.member import Sender
 from raftgroup.state_machine import RawEvent
 
 EVENT_BYTES = 256  # estimated size of an event in memory

@@ -7,10 +7,8 @@ from collections.abc import Iterator
 from prometheus_client.core import Metric
 
 from orderbook.server.metrics.families import Family
-from raftgroup.archive.bucket import Reason
-from raftgroup.archive.source import ArchiveSource
-from raftgroup.archive.writer import Archiver
-from raftgroup.groups.member import GroupMember
+from raftgroup.lowlevel.archive import Archiver, ArchiveSource, Reason
+from raftgroup.lowlevel.member import GroupMember
 
 DEMOTED = Family.gauge("orderbook_demoted", "1 while the group is demoted and executes no commands.")
 FORCED = Family.gauge("orderbook_takeover_forced", "1 if the last recovery, restore or promotion was forced.")

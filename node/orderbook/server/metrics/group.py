@@ -7,10 +7,7 @@ from collections.abc import Iterator
 from prometheus_client.core import Metric
 
 from orderbook.server.metrics.families import Buckets, Family
-from raftgroup.groups.administration import UNASSIGNED
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica.replica import Phase, Replica
-from raftgroup.groups.statistics import SECONDS_BUCKETS, Histogram
+from raftgroup.lowlevel.member import SECONDS_BUCKETS, UNASSIGNED, GroupMember, Histogram, Phase, Replica
 from raftgroup.raft import RaftRole
 from raftgroup.storage import OBSTACLES, SYNC_BUCKETS
 

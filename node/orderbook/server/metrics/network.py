@@ -11,8 +11,8 @@ from orderbook.server.api.application import HttpStatistics
 from orderbook.server.feeds.publisher import Feeds
 from orderbook.server.metrics.families import Buckets, Family
 from orderbook.server.orders.entry import OrderStreamStatistics
-from raftgroup.groups.statistics import SECONDS_BUCKETS
-from raftgroup.network.peers import Peers
+from raftgroup.lowlevel.member import SECONDS_BUCKETS
+from raftgroup.lowlevel.network import Peers
 
 NOT_PROVEN = "not proven"  # can't be the name of a peer, because it contains a space
 

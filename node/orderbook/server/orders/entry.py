@@ -26,12 +26,9 @@ from orderbook.protocol import order_frames as frames
 from orderbook.protocol.order_frames import Batch, Close, KeepAlive, MalformedRequest, Open, Read, RejectedReply, Reply
 from orderbook.server.connection import ClientConnection
 from orderbook.server.orders.mailbox_readers import PAGE_BYTES, MailboxReaders
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.state.replicated import ReplicatedState
+from raftgroup.lowlevel.client import JOINED_BODY_BYTES, EntryType, GroupError, Outcome, Request, Result, Unavailable
+from raftgroup.lowlevel.member import GroupMember, ReplicatedState
 from raftgroup.roles import READ_ONLY, Role
-from raftgroup.sessions.envelope import JOINED_BODY_BYTES, EntryType, Request
-from raftgroup.sessions.errors import GroupError, Unavailable
-from raftgroup.sessions.state import Outcome, Result
 
 JOINED_REPLY_BYTES = 32 << 10  # replies of this size are sent without waiting for more
 GATHER_SECONDS = 0.15

@@ -14,9 +14,8 @@ from orderbook.book import OrderBook
 from orderbook.book.messages.mailbox_items import PackedItems
 from orderbook.book.state.mailboxes import Key
 from orderbook.protocol.order_frames import DoneReply, ItemsReply, Read, RejectedReply, Reply, UnavailableReply
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica.replica import Phase
-from raftgroup.sessions.state import Outcome
+from raftgroup.lowlevel.client import Outcome
+from raftgroup.lowlevel.member import GroupMember, Phase
 
 ITEMS = 200  # of a reply; a gateway needs a few milliseconds for them, in which its other sessions wait
 PAGE_BYTES = 64 << 10  # of these items

@@ -26,7 +26,7 @@ from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from orderbook.protocol.tokens import KeyLimits, Refusal, TokenKeys, TokenRefused, holder_of_unsigned
 from orderbook.server.api.http.errors import ApiError
-from raftgroup.network.http_server import mark_authenticated
+from raftgroup.lowlevel.network import mark_authenticated
 from raftgroup.roles import Role
 
 BEARER_SUBPROTOCOL = "bearer."

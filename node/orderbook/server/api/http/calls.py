@@ -26,13 +26,11 @@ from orderbook.server.api.http.access import Access, Grant
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.api.http.scheduler import RequestTurns
-from raftgroup.archive.writer import Archiver
-from raftgroup.groups.member import Consistency, GroupMember, QueryResult
-from raftgroup.network.admission import NameOwnership
+from raftgroup.lowlevel.archive import Archiver
+from raftgroup.lowlevel.client import EntryType, GroupError, Outcome, OutcomeUnknown, Request, RequestRejected, Result
+from raftgroup.lowlevel.member import Consistency, GroupMember, QueryResult
+from raftgroup.lowlevel.network import NameOwnership
 from raftgroup.roles import Role
-from raftgroup.sessions.envelope import EntryType, Request
-from raftgroup.sessions.errors import GroupError, OutcomeUnknown, RequestRejected
-from raftgroup.sessions.state import Outcome, Result
 from raftgroup.state_machine import RawEvent
 
 INDEX_HEADER = "Orderbook-Index"

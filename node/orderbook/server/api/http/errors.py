@@ -32,20 +32,19 @@ from aiohttp import web
 from pydantic import ValidationError
 
 from orderbook.protocol.patterns import message_of
-from raftgroup.archive.bucket import ArchiveError, Reason
-from raftgroup.groups.administration import (
+from raftgroup.lowlevel.archive import ArchiveError, Reason
+from raftgroup.lowlevel.client import NotBootstrapped, Outcome, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.lowlevel.member import (
     NotLeading,
     NotStandby,
     NotTransferred,
     PromotionRefused,
+    RecoveryRefused,
     SnapshotFailed,
     UnknownMember,
 )
-from raftgroup.groups.lifecycle.recovery import RecoveryRefused
-from raftgroup.network.http_server import JsonResponse
-from raftgroup.raft.errors import MembershipReason, MembershipRejected, TransferRejected
-from raftgroup.sessions.errors import NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
-from raftgroup.sessions.state import Outcome
+from raftgroup.lowlevel.network import JsonResponse
+from raftgroup.raft import MembershipReason, MembershipRejected, TransferRejected
 
 RETRY_AFTER = {"Retry-After": "1"}
 MAX_PROBLEMS = 10

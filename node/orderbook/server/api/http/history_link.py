@@ -12,12 +12,9 @@ import msgspec
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import SECOND
 from orderbook.server.api.http.errors import RETRY_AFTER, ApiError
-from raftgroup.groups.admission.fair_queue import Budgets
-from raftgroup.groups.member import GroupMember
+from raftgroup.lowlevel.client import EntryType, GroupError, Request, Result, Unavailable
+from raftgroup.lowlevel.member import Budgets, GroupMember
 from raftgroup.roles import Role
-from raftgroup.sessions.envelope import EntryType, Request
-from raftgroup.sessions.errors import GroupError, Unavailable
-from raftgroup.sessions.state import Result
 
 MAX_QUERIES = 128  # in progress, each with a connection; one client can have 3/8 of them
 

@@ -17,9 +17,9 @@ from __future__ import annotations
 import asyncio
 from typing import NamedTuple
 
-from raftgroup.groups.admission.fair_queue import Budgets, FairQueue, Flow
+from raftgroup.lowlevel.client import Unavailable
+from raftgroup.lowlevel.member import Budgets, FairQueue, Flow
 from raftgroup.runtime import Runtime, Timer
-from raftgroup.sessions.errors import Unavailable
 
 MAX_REQUESTS = 2048
 SLICE_SECONDS = 0.001  # for requests in one turn of the loop

@@ -35,10 +35,10 @@ from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, docume
 from orderbook.server.api.http.errors import ApiError, invalid
 from orderbook.server.api.routes.orders import create, executed
 from raftgroup.asyncio_runtime import ForkedJobFailed
-from raftgroup.groups.member import GroupMember, QueryResult
+from raftgroup.lowlevel.client import Unavailable
+from raftgroup.lowlevel.member import GroupMember, QueryResult
 from raftgroup.roles import Role
 from raftgroup.runtime import run_forked
-from raftgroup.sessions.errors import Unavailable
 
 MAX_WAIT_MS = 10_000
 

@@ -36,10 +36,8 @@ from orderbook.protocol.fields import NoParameters, PairPath, ReadQuery
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, read_at
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.routes.orders import create, execute
-from raftgroup.groups.state.settings import ALLOWED, encode_changes
-from raftgroup.sessions.envelope import EntryType
-from raftgroup.sessions.errors import RequestRejected
-from raftgroup.sessions.state import Outcome
+from raftgroup.lowlevel.client import EntryType, Outcome, RequestRejected
+from raftgroup.lowlevel.member import ALLOWED, encode_changes
 
 
 class _PairSettings(f.Document):

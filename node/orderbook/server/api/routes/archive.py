@@ -14,23 +14,24 @@ from orderbook.protocol import patterns
 from orderbook.protocol.fields import NoParameters, ReadQuery
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route
 from orderbook.server.api.http.errors import ApiError
-from raftgroup.archive import ownership
-from raftgroup.archive.bucket import ArchiveError, Reason
-from raftgroup.archive.source import ArchiveSource
-from raftgroup.archive.writer import Archiver, Lag
-from raftgroup.groups import administration
-from raftgroup.groups.administration import PromotionRefused
-from raftgroup.groups.member import GroupMember
-from raftgroup.groups.replica.replica import Replica
-from raftgroup.groups.state import archive_state
-from raftgroup.groups.state.archive_state import NO_ARCHIVE, Demotion, Origin
-from raftgroup.sessions.envelope import EntryType
+from raftgroup.lowlevel.archive import ArchiveError, Archiver, ArchiveSource, Lag, Reason, ownership
+from raftgroup.lowlevel.client import EntryType
+from raftgroup.lowlevel.member import (
+    NO_ARCHIVE,
+    Demotion,
+    GroupMember,
+    Origin,
+    Promotion,
+    PromotionRefused,
+    Replica,
+    administration,
+)
 
 STANDBY_HEADER = "Orderbook-Standby"
 _FORCEABLE = (Reason.UNAVAILABLE, Reason.DENIED, Reason.DAMAGED, Reason.GAP)
 
 
-class Promotion(f.Document):
+class PromotionRequest(f.Document):
     """What is known about the group that the standby has followed, and what the takeover may do without."""
 
     source_index: Annotated[f.Index | None, Field(description="its last known index, to count lost entries")] = None
@@ -45,10 +46,10 @@ class Abandonment(f.Document):
     url: Annotated[str, Field(pattern=patterns.ARCHIVE, description="`archive.url` from /v1/group")]
 
 
-async def promote(call: Call[NoParameters, NoParameters, Promotion]) -> Response:
+async def promote(call: Call[NoParameters, NoParameters, PromotionRequest]) -> Response:
     group, source, wanted = call.group, call.group.source, call.body
     by = call.principal.name, group.setup.runtime.wall_ms()
-    promotion = archive_state.Promotion(*by, wanted.source_index or 0, wanted.token, wanted.force, wanted.supersede)
+    promotion = Promotion(*by, wanted.source_index or 0, wanted.token, wanted.force, wanted.supersede)
     try:
         origin = await administration.promote(group, promotion)
     except PromotionRefused as error:

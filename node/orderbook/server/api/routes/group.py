@@ -18,12 +18,10 @@ from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, ReadQuery
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response
 from orderbook.server.api.routes.archive import archive_fields
-from raftgroup.groups import administration
-from raftgroup.groups.administration import GroupStatus, MemberStatus
-from raftgroup.groups.member import Consistency
-from raftgroup.network.admission import NameOwnership
-from raftgroup.raft.types import Member
-from raftgroup.sessions.errors import OutcomeUnknown
+from raftgroup.lowlevel.client import OutcomeUnknown
+from raftgroup.lowlevel.member import Consistency, GroupStatus, MemberStatus, administration
+from raftgroup.lowlevel.network import NameOwnership
+from raftgroup.raft import Member
 
 RECOVERY_SECONDS = 10.0
 

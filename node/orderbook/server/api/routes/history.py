@@ -19,8 +19,8 @@ from orderbook.server.api.http.errors import ApiError, invalid
 from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, MARKET_READERS, require
 from orderbook.server.feeds.audit import EVENTS
+from raftgroup.lowlevel.client import Unavailable
 from raftgroup.roles import Role
-from raftgroup.sessions.errors import Unavailable
 
 Milliseconds = Annotated[int, Field(ge=0, le=f.MAX_MEMBER_ID), BeforeValidator(whole_number)]
 RowLimit = Annotated[int, Field(ge=1, le=1000, description="maximum number of rows"), BeforeValidator(whole_number)]

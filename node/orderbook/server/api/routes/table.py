@@ -505,7 +505,7 @@ ROUTES: tuple[Route, ...] = (
         archive.promote,
         {200: archive_responses.PromotionResponse},
         roles=ADMINS,
-        body=archive.Promotion,
+        body=archive.PromotionRequest,
         body_optional=True,
         errors=(409, 504),
     ),

@@ -17,7 +17,7 @@ from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.permissions import ACCOUNT_READERS, ADMINS, AUDITORS, WALLETS
 from orderbook.server.api.routes.accounts import ask_accounts
 from orderbook.server.api.routes.orders import create, execute
-from raftgroup.groups.member import Consistency, QueryResult
+from raftgroup.lowlevel.member import Consistency, QueryResult
 from raftgroup.roles import Role
 
 _AFTER = "the `next` of the previous page"

@@ -25,10 +25,10 @@ from orderbook.server.api.http.errors import RETRY_AFTER
 from orderbook.server.api.http.permissions import AUDITORS, MARKET_READERS, require
 from orderbook.server.api.streams.websockets import ClientSockets, WebSocketConnection
 from orderbook.server.feeds.publisher import FeedNotFound, Feeds
-from raftgroup.groups.frames import INCARNATION_BYTES
-from raftgroup.network.listener import limit_unsent
+from raftgroup.lowlevel.client import Unavailable
+from raftgroup.lowlevel.member import INCARNATION_BYTES
+from raftgroup.lowlevel.network import limit_unsent
 from raftgroup.runtime import Runtime
-from raftgroup.sessions.errors import Unavailable
 
 _SEQUENCE = re.compile(r"([0-9]{1,18}),([0-9]{1,18})")
 _PAIR = re.compile(r"[^/\s]{1,64}/[^/\s]{1,64}")

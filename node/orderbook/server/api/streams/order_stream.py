@@ -20,8 +20,8 @@ from orderbook.server.api.streams.order_stream_json import JSON
 from orderbook.server.api.streams.websockets import ClientSockets, WebSocketConnection
 from orderbook.server.orders.entry import MSGPACK, OrderEntry, OrderStreamStatistics
 from orderbook.server.orders.mailbox_readers import MailboxReaders
-from raftgroup.groups.member import GroupMember
-from raftgroup.network.sockets import CLOSED_TYPES, AcceptedSocket
+from raftgroup.lowlevel.client import CLOSED_TYPES, AcceptedSocket
+from raftgroup.lowlevel.member import GroupMember
 from raftgroup.runtime import Runtime
 
 BYTES_A_TURN = 16_000

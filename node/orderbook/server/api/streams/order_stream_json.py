@@ -25,7 +25,7 @@ from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.json_input import Input, parser
 from orderbook.server.api.routes.orders import MAX_ORDERS, Amendment, CancelTimer, NewOco, NewOrder
 from orderbook.server.orders.entry import Encoding
-from raftgroup.sessions.state import Outcome
+from raftgroup.lowlevel.client import Outcome
 from raftgroup.state_machine import RawEvent
 
 Number = Annotated[int, *f.checked(ge=0, le=(1 << 63) - 1)]

@@ -26,10 +26,9 @@ from aiohttp import WSCloseCode, web
 
 from orderbook.server.api.http.access import Access, Grant
 from orderbook.server.feeds.packets import Packet
-from raftgroup.network.sockets import write_now
+from raftgroup.lowlevel.client import Unavailable, write_now
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime, Timer
-from raftgroup.sessions.errors import Unavailable
 from raftgroup.shares import exceeds_share
 
 MAX_STREAMS = 1000
