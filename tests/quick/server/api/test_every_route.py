@@ -57,7 +57,7 @@ async def test_every_successful_response_of_every_route(trio: Trio, tmp_path: Pa
     await until(lambda: survivor.is_online, "the survivor to continue")
     alone = (await http.call("GET", "/v1/group?consistency=strong")).document
     assert alone["incarnation"] == recovered["incarnation"] != left["incarnation"]
-    routes = [route for route in ROUTES if not route.path.startswith("/v1/history")]  # see quick/history
+    routes = [route for route in ROUTES if not route.path.startswith("/v1/history")]  # see quick/addons/history
     good = {(route.method, route.path, status) for route in routes for status in route.responses}
     seen = http.seen | leading.seen | await use_accounts(tmp_path) | await move_to_a_standby(tmp_path)
     assert good == {answer for answer in seen if answer[2] < 300}
