@@ -1,4 +1,4 @@
-"""A real member ends gathering without the help of ticks. ``quick/groups/admission/test_log_queue.py`` tests the rules."""
+"""A real member ends gathering without ticks. ``quick/groups/admission/test_log_queue.py`` tests the rules."""
 
 import pytest
 
