@@ -31,6 +31,7 @@ from orderbook.book import (
     Withdrawals,
     typed,
 )
+from orderbook.book.messages.codec import pack_batch_of_one
 from orderbook.book.messages.constants import MAX_EXPIRY
 from orderbook.book.messages.raw_events import FIRST_FIELD
 from orderbook.book.reads.visibility import private
@@ -144,7 +145,7 @@ class _Engine:
         self.entries: list[_Entry] = []
         self.simulations: list[_Simulation] = []
         self.now_ms = self._start_ms = start_ms
-        self._keys: dict[str, tuple[Command, BatchAnswer]] = {}
+        self._keys: dict[str, tuple[bytes, BatchAnswer]] = {}
         self._history = _History()
         self._admin = AsyncTrading(self, "")  # of the simulated traders
 
@@ -195,10 +196,11 @@ class _Engine:
         return self.now_ms
 
     def _once(self, command: Command, key: str) -> BatchAnswer:
+        body = pack_batch_of_one(command)
         if key not in self._keys:
-            self._keys[key] = command, self._apply(self.machine.encode([command]), 1)
+            self._keys[key] = body, self._apply(body, 1)
         first, answer = self._keys[key]
-        if first != command:
+        if first != body:
             raise ApiRejected(422, {"code": "key_reused", "message": f"the key {key} was used for another command"})
         return answer
 

@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING
 from orderbook.book.messages.codec import encode_commands
 from orderbook.book.messages.commands import (
     AmendOrder,
+    Append,
+    Attach,
     CancelAll,
     CancelAllAfter,
     CancelOrder,
@@ -23,7 +25,9 @@ from orderbook.book.messages.commands import (
     DefineAsset,
     DefinePair,
     DelistPair,
+    Deliver,
     Deposit,
+    DropMailbox,
     EnableAccounts,
     Halt,
     HaltPair,
@@ -94,7 +98,6 @@ from orderbook.book.messages.events import (
     Transferred,
     TransferRepeated,
 )
-from orderbook.book.messages.mailbox_commands import Append, Attach, Deliver, DropMailbox
 from orderbook.book.messages.mailbox_items import Mailboxes, MailboxItem, MailboxItems, MailboxPage, MailboxView
 from orderbook.book.messages.order_state import OrderState
 from orderbook.book.messages.queries import (

@@ -27,9 +27,15 @@ from raftgroup.lowlevel.client import SessionClient
 from raftgroup.tracing import Tracer
 
 if TYPE_CHECKING:
-    from orderbook.protocol.archive_responses import Demotion, PromotionResponse
     from orderbook.protocol.reports import Report, Statement
-    from orderbook.protocol.responses import ConfigurationResponse, GroupResponse, LogTimeResponse, RecoveryResponse
+    from orderbook.protocol.responses import (
+        ConfigurationResponse,
+        Demotion,
+        GroupResponse,
+        LogTimeResponse,
+        PromotionResponse,
+        RecoveryResponse,
+    )
 
 SESSION_TIMEOUT_MS = 30_000
 TAKEOVER_SECONDS = 15.0  # a node waits for 10 s
@@ -377,10 +383,10 @@ class AsyncClient(AsyncTrading):
         """Read an answer. The models are imported here, because pydantic doubles the start time of a program."""
         from pydantic import ValidationError
 
-        from orderbook.protocol import archive_responses, fields, reports, responses
+        from orderbook.protocol import fields, reports, responses
 
         try:
-            module = next(each for each in (reports, responses, archive_responses) if hasattr(each, model))
+            module = next(each for each in (reports, responses) if hasattr(each, model))
             return getattr(module, model).model_validate(answer, extra="ignore", context=fields.FROM_ANY_VERSION)
         except ValidationError as error:
             field = ".".join(map(str, error.errors()[0]["loc"]))

@@ -1,9 +1,8 @@
-"""The requests of the JSON API for the commands and queries of the book, and how their answers are read. No I/O."""
+"""The requests of the JSON API for the queries of the book, and how the answers are read. No I/O."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import MISSING, fields, is_dataclass
 from functools import cache
 from typing import Any, NamedTuple, get_type_hints
 from urllib.parse import quote
@@ -21,7 +20,7 @@ from orderbook.book.messages.queries import (
     PairView,
     TraderView,
 )
-from orderbook.book.messages.raw_events import AMOUNT_FIELDS, enum_in, known_from_json
+from orderbook.book.messages.raw_events import enum_in, known_from_json
 from orderbook.client.records import Trade
 
 Document = dict[str, Any]
@@ -29,70 +28,14 @@ MAX_ROWS = 10_000  # in an answer
 
 
 class Request(NamedTuple):
-    """Parameters with the value None are left out."""
+    """A GET request. Parameters with the value None are left out."""
 
-    method: str
     path: str
-    parameters: Document | None = None
-    body: Document | None = None
-
-
-def request_of_command(command: book.Command) -> Request:
-    """Raises ValueError for a command whose route accepts no idempotency key."""
-    command.encoded()  # raises the same errors as for a command without a key
-    match command:
-        case book.CancelOrder():
-            path, id = _order_at(command.id)
-            flag = {"unless_filled": "true"} if command.unless_filled else {}
-            return Request("DELETE", path, id | _body(command, "id") | flag)
-        case book.AmendOrder():
-            return Request("PATCH", *_order_at(command.id), _body(command, "id"))
-        case book.CancelAll():
-            return Request("DELETE", "/v1/orders", _body(command))
-        case book.PlaceOrder():
-            return Request("POST", "/v1/orders", body=_body(command.order))
-        case book.DefinePair():
-            steps = {"tick": command.spec.tick, "lot": command.spec.lot}
-            return Request("POST", "/v1/pairs", body=_body(command.spec) | steps)
-        case book.ChangePair():
-            return Request("PATCH", f"/v1/pairs/{_path_of(command.pair)}", body=_body(command, "pair"))
-        case book.HaltPair():
-            return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/halt", body=_body(command, "pair"))
-        case book.ResumePair():
-            return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/resume")
-        case book.DelistPair():
-            return Request("POST", f"/v1/pairs/{_path_of(command.pair)}/delist")
-        case book.Resume():
-            return Request("POST", "/v1/resume")
-        case book.ResumeAfterTakeover():
-            return Request("POST", "/v1/takeover/resume")
-        case book.Move():
-            return Request("POST", "/v1/moves", body=_body(command) | {"movements": [*map(_body, command.movements)]})
-    if type(command) not in _POSTED:
-        raise ValueError(f"{type(command).__name__} can't have a key")
-    return Request("POST", _POSTED[type(command)], body=_body(command))
-
-
-_POSTED: dict[type, str] = {  # commands whose fields are the body
-    book.PlaceOco: "/v1/oco_orders",
-    book.CancelAllAfter: "/v1/cancel_all_after",
-    book.Halt: "/v1/halt",
-    book.Suspend: "/v1/suspend",
-    book.Reinstate: "/v1/reinstate",
-    book.OpenAccount: "/v1/accounts",
-    book.CloseAccount: "/v1/accounts/close",
-    book.Revoke: "/v1/revoke",
-    book.DropMailbox: "/v1/mailboxes/drop",
-    book.DefineAsset: "/v1/assets",
-    book.Deposit: "/v1/deposits",
-    book.RequestWithdrawal: "/v1/withdrawals",
-    book.SettleWithdrawal: "/v1/withdrawals/settle",
-    book.VoidWithdrawal: "/v1/withdrawals/void",
-}
+    parameters: Document
 
 
 def result_of(answer: Document) -> book.CommandResult[int]:
-    """Read the answer to a command, or the error for a rejected one."""
+    """Read the answer to a command."""
     events = known_from_json(answer["events"])
     if not events:
         raise ValueError("the command has no event that this client knows")
@@ -103,7 +46,7 @@ def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
     """Return the request for a query, and the function that reads its answer. Raises ValueError if it has no route."""
 
     def get(path: str, **parameters: Any) -> Request:
-        return Request("GET", path, {"trader": getattr(query, "trader", "") or None, **parameters})
+        return Request(path, {"trader": getattr(query, "trader", "") or None, **parameters})
 
     match query:
         case book.TopOfBook():
@@ -159,19 +102,6 @@ def pairs_of(answer: Document) -> list[PairView]:
 def joined(numbers: tuple[int, int] | list[int] | None) -> str | None:
     """Write a sequence or a cursor as a parameter."""
     return None if numbers is None else f"{numbers[0]},{numbers[1]}"
-
-
-def _body(command: Any, *in_path: str) -> Document:
-    """Return the fields that differ from their defaults. Amounts are strings in JSON."""
-    body = {}
-    for field in fields(command):
-        value = getattr(command, field.name)
-        if value is None or field.name in in_path or (field.default is not MISSING and value == field.default):
-            continue
-        body[field.name] = _body(value) if is_dataclass(value) else str(value) if field.name in AMOUNT_FIELDS else value
-    if "funds" in body and not body["quantity"]:
-        del body["quantity"]
-    return body
 
 
 def _paging(query: book.Traders | book.OpenOrders) -> Document:

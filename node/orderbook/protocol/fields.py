@@ -1,27 +1,20 @@
 """The types of the values in requests and responses of /v1, in JSON and in URLs.
 
-The models of bodies and parameters are made of these types. Each is next to its handler, and its docstring and
-descriptions appear in /openapi.json. The models reject invalid requests with status 400: missing fields, unknown keys,
-and values out of range. Rules that depend on the state of the book, or on several fields, are checked when the log
-entry is applied (status 422).
+pydantic's models of parameters, of responses and of the bodies that are no commands are made of these types. The
+docstrings and descriptions of the models appear in /openapi.json. A node rejects a request with status 400 if it has a
+missing field, an unknown key, or a value out of range. Rules that depend on the state of the book, or on several
+fields, are checked when the log entry is applied (status 422).
 """
 
 from __future__ import annotations
 
 from typing import Annotated, Any, Literal, Self, TypeVar
 
-from msgspec import Meta
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, WrapValidator, model_validator
 
+from orderbook.book.messages import field_types
 from orderbook.book.messages.constants import (
-    BASIS_POINTS,
-    MAX_CHOSEN_ID,
-    MAX_DECIMALS,
-    MAX_EXPIRY,
     MAX_INTEGER,
-    MAX_PAIRS,
-    MAX_TRADER,
-    MILLIONTHS,
 )
 from orderbook.protocol import patterns
 from orderbook.protocol.strict import whole_number
@@ -47,10 +40,18 @@ Extensible = Annotated[_Names, WrapValidator(_accept_later_values)]
 """A ``Literal`` in a response to which a later version may add values. A client accepts any string for it."""
 
 
-def checked(**rules: Any) -> tuple[Any, Meta]:
-    """Return the constraints and the description of a type that both pydantic's models and orders use."""
-    ending = {"pattern": rules["pattern"] + patterns.END} if "pattern" in rules else {}
-    return Field(**rules), Meta(**rules | ending)
+def constraints(kind: Any, about: field_types.About) -> dict[str, Any]:
+    """Return the range and the pattern of a plain type as the arguments that both pydantic and msgspec take."""
+    if about.is_amount:
+        return {"pattern": patterns.AMOUNT}
+    limits = zip(("ge", "le") if kind is int else ("min_length", "max_length"), about.range or (), strict=False)
+    return dict(limits) | ({"pattern": about.pattern} if about.pattern else {})
+
+
+def _declared(hint: Any) -> Any:
+    """Return the constraints and the description of a type of ``field_types`` for pydantic."""
+    [(kind, about)] = field_types.choices(hint)
+    return Field(**constraints(kind, about), description=about.text or None)
 
 
 def some_of(*names: str) -> dict[str, Any]:
@@ -90,40 +91,22 @@ def _member_id(value: Any) -> Any:
     raise ValueError(patterns.MEANINGS[patterns.MEMBER_ID])
 
 
-ChosenId = Annotated[
-    int,
-    Meta(
-        ge=1,
-        le=MAX_CHOSEN_ID,
-        description="unique among the open orders of all traders; omit it to have one assigned. Ids of 15 digits that "
-        "begin with 9 are reserved for that. Only admins may choose the id of a stop",
-    ),
-]
-_CLIENT_ORDER_ID = "client order id: unique among the open and recent orders of a trader, so a retry is safe"
-ClientOrderId = Annotated[str, *checked(pattern=patterns.CLIENT_ORDER_ID, description=_CLIENT_ORDER_ID)]
-Reference = Annotated[
-    str,
-    StringConstraints(pattern=patterns.REFERENCE),
-    Field(description="identifies a transfer, for example by the id of its payment at the bank"),
-]
-_AMOUNT = "units of 10^-decimals of an asset; without accounts, ticks times lots"
-Amount = Annotated[str, *checked(pattern=patterns.AMOUNT, description=_AMOUNT)]
-Decimals = Annotated[int, Field(ge=0, le=MAX_DECIMALS, description="the unit of the asset is 10^-decimals")]
-Fee = Annotated[int, Field(ge=0, le=MILLIONTHS, description="millionths of what an order receives")]
-Collar = Annotated[int, Field(ge=0, le=BASIS_POINTS, description="basis points around the last trade; 0 means none")]
-_REVISION = "how often the pair's name was defined again with another tick or lot"
-Revision = Annotated[int, *checked(ge=0, le=MAX_PAIRS, description=_REVISION)]
-PriceOrZero = Annotated[int, Field(ge=0, le=MAX_INTEGER, description="ticks; 0 means none")]
-Price = Annotated[int, *checked(ge=1, le=MAX_INTEGER, description="ticks")]
-Quantity = Annotated[int, *checked(ge=1, le=MAX_INTEGER, description="lots")]
-Expiry = Annotated[int, Meta(ge=1, le=MAX_EXPIRY, description="log time in milliseconds since 1970")]
-Limit = Annotated[int, Field(ge=0, le=1_000_000_000, description="0 means no limit")]
-Window = Annotated[int, Field(ge=1, le=86_400_000, description="milliseconds")]
-Name = Annotated[str, *checked(min_length=1, max_length=MAX_TRADER)]  # also rejects lone surrogates
+ClientOrderId = Annotated[str, _declared(field_types.ClientOrderId)]
+Reference = Annotated[str, _declared(field_types.Reference)]
+Amount = Annotated[str, _declared(field_types.AssetUnits[int])]
+Decimals = Annotated[int, _declared(field_types.Decimals)]
+Name = Annotated[str, _declared(field_types.Name)]  # also rejects lone surrogates
+Asset = Annotated[str, _declared(field_types.Asset)]
+PairName = Annotated[str, _declared(field_types.PairName)]
+Decimal = Annotated[str, _declared(field_types.DecimalText)]
+Price = Annotated[int, _declared(field_types.Ticks[int])]
+PriceOrZero = Annotated[int, _declared(Annotated[field_types.Ticks[int], field_types.OR_ZERO])]
+Fee = Annotated[int, _declared(field_types.FeeRate)]
+Collar = Annotated[int, _declared(field_types.Collar)]
+Revision = Annotated[int, _declared(field_types.Revision)]
+Limit = Annotated[int, _declared(field_types.Limit)]
+Window = Annotated[int, _declared(field_types.Window)]
 MemberName = Annotated[str, StringConstraints(min_length=1, max_length=253)]
-Asset = Annotated[str, StringConstraints(pattern=patterns.ASSET)]
-PairName = Annotated[str, *checked(pattern=patterns.PAIR)]
-Decimal = Annotated[str, StringConstraints(pattern=patterns.DECIMAL, max_length=36)]
 Index = Annotated[int, Field(ge=0, description="a log index")]
 Sequence = Annotated[
     list[int],

@@ -56,6 +56,7 @@ from raftgroup.packing import Number, PackedEvents
 
 SUBPROTOCOL = "orderbook.v1.msgpack"
 MAX_REQUEST_BYTES = MAX_BODY_BYTES + 8192
+MSGPACK_TYPE = "application/msgpack"  # the media type of an encoded batch in HTTP
 _MAX_METADATA_BYTES = 8192
 
 

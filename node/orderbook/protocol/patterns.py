@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from orderbook.book.messages import field_types
 from orderbook.book.messages.constants import MAX_AMOUNT
 from orderbook.book.messages.queries import ORDER_CURSOR
 
@@ -20,13 +21,10 @@ def up_to(largest: int) -> str:
     return "|".join([*shorter, *smaller, digits])
 
 
-ASSET = r"^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$"
-PAIR = r"^[A-Za-z0-9][A-Za-z0-9._-]{0,31}/[A-Za-z0-9][A-Za-z0-9._-]{0,31}$"
-DECIMAL = r"^[0-9]+(\.[0-9]+)?$"
+ASSET, PAIR, DECIMAL = field_types.ASSET, field_types.PAIR, field_types.DECIMAL
+CLIENT_ORDER_ID, REFERENCE = field_types.CLIENT_ORDER_ID, field_types.REFERENCE
 MEMBER_ID = f"^({up_to((1 << 63) - 1)})$"
 AMOUNT = f"^(0|{up_to(MAX_AMOUNT)})$"
-CLIENT_ORDER_ID = r"^[A-Za-z0-9.:/_-]{1,36}$"
-REFERENCE = r"^[ -~]{1,128}$"
 CURSOR = r"^[1-9][0-9]{0,15},[1-9][0-9]{0,15}$"
 SEQUENCE = r"^[0-9]{1,18},[0-9]{1,18}$"
 NODE_NAME = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from orderbook.protocol import archive_responses, responses
+from orderbook.protocol import responses
 from orderbook_operator.policy.observation import (
     LIMITS,
     ArchiveProblem,
@@ -32,14 +32,14 @@ PROBLEM_CHARACTERS = 400  # an error of an object store may contain a whole page
 LAST_TIME_MS = 253_402_300_799_999  # the end of the year 9999
 
 
-class _Problem(archive_responses.ArchiveProblem):
+class _Problem(responses.ArchiveProblem):
     reason: str  # type: ignore[assignment]  # wider than in the base class
 
     def observed(self) -> ArchiveProblem:
         return ArchiveProblem(self.reason, _cut(self.message))
 
 
-class _Archive(archive_responses.GroupArchive):
+class _Archive(responses.GroupArchive):
     problem: _Problem | None
 
     def observed(self) -> ObservedArchive:
@@ -58,7 +58,7 @@ class _Archive(archive_responses.GroupArchive):
         )
 
 
-class _Bootstrap(archive_responses.GroupBootstrap):
+class _Bootstrap(responses.GroupBootstrap):
     problem: _Problem | None
 
     def observed(self) -> Replay:
@@ -66,7 +66,7 @@ class _Bootstrap(archive_responses.GroupBootstrap):
         return Replay(self.url, problem, self.promoting, _cut(self.refusal), tuple(map(_cut, self.skipped)))
 
 
-class _Origin(archive_responses.GroupOrigin):
+class _Origin(responses.GroupOrigin):
     def observed(self) -> Origin:
         return Origin(
             mode=self.mode,

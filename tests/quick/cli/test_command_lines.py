@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import json
-from itertools import zip_longest
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from orderbook import book
 from orderbook.cli.match.files import INVALID, read_json_lines
+from support.cli.run import run
 
 ASK = {"pair": "A/B", "side": "ask", "price": 9, "quantity": 4}
 ORDER = (None, "A/B", book.Side.ASK, 9, 4)
@@ -27,7 +28,9 @@ TRANSFER = {"trader": "bob", "asset": "A", "reference": "r", "time_ms": 2}
         ("oco", {**ASK, "trigger_price": 5, "stop_limit_price": 3}, book.PlaceOco(book.Order(*ORDER), 5, 3)),
         ("amend", {"client_order_id": "7", "price": 3}, book.AmendOrder("7", 3)),
         ("cancel", {"client_order_id": 7}, book.CancelOrder(INVALID)),
-        ("cancel", {"id": "7"}, book.CancelOrder(INVALID)),
+        ("cancel", {"id": "7"}, book.CancelOrder("7")),
+        ("cancel", {"id": 7, "trader": ""}, book.CancelOrder(7, trader=INVALID)),
+        ("cancel", {"id": 7, "unless_filled": 0}, book.CancelOrder(7, unless_filled=INVALID)),
         ("cancel_all", {"trader": "bob", "pair": "A/B"}, book.CancelAll("bob", "A/B")),
         ("change_pair", {"pair": "A/B", "max_value": "8"}, book.ChangePair("A/B", max_value=8)),
         ("deposit", {**TRANSFER, "amount": "1.5"}, book.Deposit("r", 2, "bob", "A", INVALID)),
@@ -39,9 +42,25 @@ TRANSFER = {"trader": "bob", "asset": "A", "reference": "r", "time_ms": 2}
 )
 def test_each_key_reaches_its_field(op: str, keys: dict[str, Any], command: book.Command) -> None:
     [line] = read_json_lines([json.dumps({"op": op, **keys}).encode()])
-    assert all(read == expected for read, expected in zip_longest(line.row, command.encoded())), line.row
+    assert line.row == command.encoded()
 
 
-def test_a_plain_order_has_no_more_fields_than_version_1_accepts() -> None:
-    [line] = read_json_lines([json.dumps({"op": "place", **ASK}).encode()])
-    assert len(line.row) == 12
+@pytest.mark.parametrize("program", ["match", "replay"])
+@pytest.mark.parametrize(
+    "typo",
+    [
+        {"op": "place", **ASK, "triger_price": 5},
+        {"op": "oco", **ASK, "triger_price": 5},
+        {"op": "oco", "order": ASK | {"triger_price": 5}, "trigger_price": 5},
+    ],
+)
+def test_a_file_with_an_unknown_key_is_refused_before_its_first_line(
+    tmp_path: Path, program: str, typo: dict[str, Any]
+) -> None:
+    """No group runs here, so ``replay`` can report the line only before it connects."""
+    file, events = tmp_path / "orders.jsonl", tmp_path / "events.jsonl"
+    file.write_text(f"{json.dumps({'op': 'place', **ASK})}\n{json.dumps(typo)}\n")
+    result = run(program, file, "--events", events)
+    assert result.exit_code == 2
+    assert 'line 2: unknown key "triger_price"; did you mean "trigger_price"?' in result.output
+    assert not events.exists()

@@ -142,12 +142,15 @@ def test_an_invalid_value_rejects_the_command_and_the_run_continues(tmp_path: Pa
         "1" * 5_000,
     ],
 )
-def test_an_invalid_line_ends_the_run_and_is_named(tmp_path: Path, line: str) -> None:
+def test_an_invalid_line_is_named_and_prevents_the_run(tmp_path: Path, line: str) -> None:
     file = tmp_path / "in.jsonl"
     file.write_text(f"{place()}\n{place(id=2)}\n{line}\n{place(id=3)}\n")
     result = run("match", file, "--events", tmp_path / "events")
     assert result.exit_code == 2
     assert "line 3" in result.stderr
+    assert not (tmp_path / "events").exists()
+    piped = run("match", "-", "--events", tmp_path / "events", stdin=file.read_bytes())  # it can be read only once
+    assert (piped.exit_code, "line 3" in piped.stderr) == (2, True)
     assert [event["line"] for event in json_lines(tmp_path / "events")] == [1, 2]
 
 
@@ -176,8 +179,8 @@ def test_expired_orders_are_reported_also_by_a_line_with_a_new_pair(tmp_path: Pa
     assert book["A/B"]["bids"] == []
 
 
-def test_unknown_keys_are_ignored(tmp_path: Path) -> None:
-    events, _ = match(tmp_path, place(t=None, x=[], note="a:b"))
+def test_a_time_may_be_null_and_a_text_may_have_a_colon(tmp_path: Path) -> None:
+    events, _ = match(tmp_path, place(t=None, client_order_id="a:b"))
     assert [event["event"] for event in events] == ["accepted"]
 
 

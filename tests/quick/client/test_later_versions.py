@@ -18,7 +18,7 @@ from orderbook.book.messages.levels import level_changes
 from orderbook.book.messages.mailbox_items import pack_event_item
 from orderbook.book.messages.raw_events import LAYOUTS, addition_in, typed
 from orderbook.client.errors import GroupError
-from orderbook.protocol import archive_responses, reports, responses
+from orderbook.protocol import reports, responses
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.fields import FROM_ANY_VERSION
 from orderbook.protocol.market_data import SubscriptionRejected
@@ -83,7 +83,7 @@ def fields_with_names(hint: Any, owner: str = "", field_hint: Any = None) -> dic
 
 
 def test_each_set_of_names_in_a_model_that_the_client_reads_may_get_a_further_one() -> None:
-    models = vars(archive_responses) | vars(responses) | vars(reports)
+    models = vars(responses) | vars(reports)
     names = set(re.findall(r'_read\("(\w+)"', getsource(AsyncClient)))
     found = {field: hint for name in names for field, hint in fields_with_names(models[name]).items()}
     assert {"GroupResponse.phase", "ArchiveProblem.reason"} <= set(found)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import fields, replace
 from typing import Any
 
 import msgpack
@@ -28,6 +28,13 @@ VALUES = (
 LIMIT = Order(None, PAIR, Side.BID, 101, 9, "bob")
 MARKET = replace(LIMIT, price=None, type=OrderType.MARKET, worst_price=110)
 ASK = Order(None, PAIR, Side.ASK, 101, 5, "alice")
+
+
+def limits(*values: int) -> dict[str, int]:
+    """Name the first limits of a pair."""
+    return dict(zip((field.name for field in fields(book.messages.commands.PairLimits)), values, strict=False))
+
+
 COMMANDS: list[book.Command] = [
     PlaceOrder(replace(LIMIT, client_order_id="a", display=3, time_in_force=TimeInForce.GTD, expires=9_000)),
     PlaceOrder(replace(MARKET, quantity=0, funds=70_000, trigger_price=101)),
@@ -43,8 +50,10 @@ COMMANDS: list[book.Command] = [
     book.DropMailbox("OLD", "bob"),
     book.CancelAll("alice", PAIR),
     book.CancelAllAfter(1, "alice"),
-    book.DefinePair(PairSpec("BTC/USDC", "0.5", "2", 1, 9, 1, 9, 9, 9, 9, 0, 0, halted=True, unless_delisted=True)),
-    book.ChangePair(PAIR, 99, 1, 999, 10**9, 900, 100, 0, 0),
+    book.DefinePair(
+        PairSpec("BTC/USDC", "0.5", "2", 1, **limits(9, 1, 9, 9, 9, 9, 0, 0), halted=True, unless_delisted=True)
+    ),
+    book.ChangePair(PAIR, **limits(99, 1, 999, 10**9, 900, 100, 0, 0)),
     book.HaltPair(PAIR, True),
     book.ResumePair(PAIR),
     book.DelistPair("SOL/USDC"),
@@ -124,8 +133,6 @@ def test_any_value_in_any_field(accounts: bool) -> None:
 
 
 def test_the_original_commands_are_valid_and_of_every_kind() -> None:
-    names = vars(book.messages.commands) | vars(book.messages.mailbox_commands)
-    kinds = {each for each in names.values() if hasattr(each, "encoded")} - {book.Command}
-    assert set(map(type, COMMANDS)) == kinds
+    assert set(map(type, COMMANDS)) == set(book.messages.commands.COMMANDS.values())
     for command in COMMANDS:
         assert apply_between_trades(command.encoded(), True)[0][0] != book.EventKind.REJECTED, command

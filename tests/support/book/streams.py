@@ -251,10 +251,10 @@ class Stream:
             self._quantity(),
             self._trader(),
             OrderType.MARKET if is_market else OrderType.LIMIT,
-            in_force,
-            self._context.now_ms + self._pick(0, 1, 10, 50, 300, 300) if in_force is TimeInForce.GTD else None,
-            self._uses("post only") and self._chance(0.3),
-            self._pick(*SelfTrade) if self._uses("self trade") else SelfTrade.ALLOW,
+            time_in_force=in_force,
+            expires=self._context.now_ms + self._pick(0, 1, 10, 50, 300, 300) if in_force is TimeInForce.GTD else None,
+            post_only=self._uses("post only") and self._chance(0.3),
+            self_trade=self._pick(*SelfTrade) if self._uses("self trade") else SelfTrade.ALLOW,
         )
 
     def _with_details(self, order: Order) -> Order:
@@ -356,13 +356,16 @@ class Stream:
     def _change_band(self) -> Command:
         width = self._pick(1, 5)
         narrow = (self._most // 2, self._price(-width), self._price(width))
-        return book.ChangePair(self._pair(), *(narrow if self._chance(0.15) else (MAX_INTEGER, 1, MAX_INTEGER)))
+        pair = self._pair()
+        most, lowest, highest = narrow if self._chance(0.15) else (MAX_INTEGER, 1, MAX_INTEGER)
+        return book.ChangePair(pair, max_quantity=most, min_price=lowest, max_price=highest)
 
     def _change_controls(self) -> Command:
         pair = self._pair()
         value = min(self._centre * self._most // 2 * self._state.pairs[pair].quote_units, MAX_AMOUNT)
         collar, reference = self._pick(*self._collars), self._pick(0, self._price())
-        return book.ChangePair(pair, None, None, None, self._pick(0, 0, 0, 0, value // 3), collar, reference)
+        largest = self._pick(0, 0, 0, 0, value // 3)
+        return book.ChangePair(pair, max_value=largest, collar_bps=collar, reference_price=reference)
 
     def _change_least(self) -> Command:
         pair, lots = self._pair(), self._most // 6

@@ -269,7 +269,8 @@ class Trading:
 
     def _change_pair(self, earlier: int) -> Command:
         least = self._random.choice((None, 1, 97))
-        return ChangePair(self._pair(), self._random.choice((None, 15, 1000)), least, self._random.choice((103, 1000)))
+        pair, most = self._pair(), self._random.choice((None, 15, 1000))
+        return ChangePair(pair, max_quantity=most, min_price=least, max_price=self._random.choice((103, 1000)))
 
     def _halt_pair(self, earlier: int) -> Command:
         return HaltPair(self._pair(), self._random.random() < 0.7)

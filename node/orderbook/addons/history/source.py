@@ -21,9 +21,9 @@ from orderbook.book import OrderBook
 from orderbook.book.messages.raw_events import FIRST_FIELD, KIND, addition_in
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.transport.feed import Feed
-from orderbook.protocol.archive_responses import GroupArchive
 from orderbook.protocol.feed_frames import AUDITED, Audited, FeedKind
 from orderbook.protocol.market_data import Gap, LoggedEvent, ResumeToken
+from orderbook.protocol.responses import GroupArchive
 from orderbook.protocol.versions import version_note
 from orderbook.server.feeds.audit import Trail
 from raftgroup.lowlevel.archive import ArchiveError, Chain, Damaged, LogName, Reason, Replay

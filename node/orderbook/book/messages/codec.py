@@ -47,6 +47,11 @@ def pack_command(row: tuple[Any, ...]) -> bytes:
     return packed
 
 
+def pack_batch_of_one(command: Command) -> bytes:
+    """Encode a batch with one command. Raises the errors of ``pack_command``."""
+    return b"\x91" + pack_command(command.encoded())
+
+
 def holds_commands(body: bytes, count: int) -> bool:
     """Return whether a client's body may enter the log as a batch of ``count`` commands.
 

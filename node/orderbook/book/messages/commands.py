@@ -1,20 +1,67 @@
-"""Orders and commands.
+"""Orders and commands. Each command is declared once, here::
 
-``encoded`` returns the positional form of a command, and ``codec`` encodes a batch of them. These classes check
-only their enums. ``OrderBook.apply`` validates each command on every node, and rejects it with a ``RejectReason``.
+    @command(c.HALT_PAIR, ADMINS, "POST /v1/pairs/{base}/{quote}/halt")
+    class HaltPair(Command):
+        pair: PairName
+        cancel: bool = False
+
+All else follows from such a declaration:
+
+- ``Command.encoded`` returns its form in the log: the code, and then the fields in their order. So a new field must be
+  the last one. ``command_fields`` has the positions at which the engine reads them.
+- ``server.api.http.command_bodies`` derives its form in JSON, for HTTP and the order stream.
+- ``server.api.routes.commands`` serves its route. The first line of the docstring is the summary in /openapi.json.
+- ``cli.match.files`` reads it from a line of a command file.
+
+These classes check only their enums. ``OrderBook.apply`` validates each command on every node, and rejects it with a
+``RejectReason``. ``field_types`` explains the annotations.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any, Protocol
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import KW_ONLY, MISSING, dataclass, fields, is_dataclass
+from functools import cache
+from typing import Annotated, Any, ClassVar, Generic, NamedTuple, TypeVar, dataclass_transform
 
 from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.enums import CodedEnum, OrderType, SelfTrade, Side, TimeInForce
+from orderbook.book.messages.field_types import (
+    OR_ZERO,
+    About,
+    Asset,
+    AssetUnits,
+    ChosenId,
+    ClientOrderId,
+    Collar,
+    Decimals,
+    DecimalText,
+    FeeRate,
+    Limit,
+    Lots,
+    MailboxName,
+    Name,
+    Number,
+    OrderId,
+    PairName,
+    QuoteUnits,
+    Reference,
+    Revision,
+    Ticks,
+    Time,
+    Unit,
+    Window,
+    fields_of,
+)
+from raftgroup.roles import Role
 
 Row = tuple[Any, ...]
+
+ADMINS = frozenset({Role.ADMIN})
+TRADERS = ADMINS | {Role.WRITER}
+WALLETS = ADMINS | {Role.SERVICE}
 
 _NO_TERMS, _NO_DETAILS = (None,) * 7, (None,) * 10
 _ENUM_FIELDS: tuple[tuple[str, type[CodedEnum]], ...] = (
@@ -22,61 +69,136 @@ _ENUM_FIELDS: tuple[tuple[str, type[CodedEnum]], ...] = (
 )  # fmt: skip
 
 
-class Command(Protocol):
-    """The type of all commands."""
+class Declaration(NamedTuple):
+    """The arguments of ``command``."""
+
+    code: int
+    roles: frozenset[Role]
+    route: str
+    op: str
+    creates: bool
+    is_transfer: bool
+    archive_at_once: bool
+    some_of: tuple[str, ...]
+    needs_session: bool
+
+
+class Command:
+    """The base of all commands."""
+
+    __slots__ = ()
+    declaration: ClassVar[Declaration]
 
     def encoded(self) -> Row:
-        """Return the positional form, without trailing defaults."""
-        ...
+        """Return the positional form. Orders override this for speed, and some others for an irregular layout."""
+        return _row(self.declaration.code, self)
 
 
-@dataclass(frozen=True, slots=True)
-class Order:
-    """An order for ``quantity`` lots of ``pair`` at ``price`` ticks or better.
+COMMANDS: dict[int, type[Command]] = {}  # by code
+C = TypeVar("C", bound=Command)
 
-    ``id`` is 1 .. 2^52 - 1 and unique among the open orders of all traders. If it is None, the book assigns one of 15
-    digits that begins with 9; clients cannot choose those. ``price`` and ``quantity`` are 1 .. 2^53 - 1; a market order
-    has no price. ``trader`` defaults to the principal. ``expires`` is log time in milliseconds, up to the year 9999.
-    GTD orders need it, and others must omit it.
 
-    ``display`` makes a limit order an iceberg. A market order may name a ``worst_price``. It may also name ``funds``,
-    in units of the quote asset, with a quantity of 0. One of ``trigger_price``, ``trailing_ticks`` and ``trailing_bps``
-    makes an order a stop. A trailing stop may have an ``activation_price``. ``take_profit`` reverses the direction of
-    that and of ``trigger_price``. docs/reference/matching.md has the rules.
+@dataclass_transform(frozen_default=True)
+def command(
+    code: int,
+    roles: frozenset[Role],
+    route: str = "",
+    *,
+    op: str = "",
+    creates: bool = False,
+    is_transfer: bool = False,
+    archive_at_once: bool = False,
+    some_of: tuple[str, ...] = (),
+    needs_session: bool = False,
+) -> Callable[[type[C]], type[C]]:
+    """Declare a command, and make its class a frozen dataclass.
 
-    ``reuses_id_of`` is the id of a finished order. This one may take its ``client_order_id``. ``revision`` must be that
-    of the pair, so that an order never counts in the ticks and lots of an earlier definition.
-
-    An enum may be given as its string, such as ``"bid"``. An unknown string raises ValueError.
+    code: the first field in the log.
+    roles: the roles for which a node accepts it over HTTP. The engine checks the role again.
+    route: the method and the path of its route. Omit it if the command has no route, or a handler of its own.
+    op: its name in JSON. The default for ``HaltPair`` is ``halt_pair``.
+    creates: the route returns status 201, or 200 if the command repeats an earlier one.
+    is_transfer: like ``creates``, and each answer names the incarnation, which a wallet needs to notice a takeover.
+    archive_at_once: the node archives it without the usual delay, because a takeover loses what is not archived.
+    some_of: a request in JSON must have at least one of these fields.
+    needs_session: it works only in a session of the order stream, and has no form in JSON.
     """
 
-    id: int | None
-    pair: str
-    side: Side
-    price: int | None
-    quantity: int
-    trader: str = ""
-    type: OrderType = OrderType.LIMIT
+    def declare(kind: type[C]) -> type[C]:
+        name = op or re.sub("(?<=.)(?=[A-Z])", "_", kind.__name__).lower()
+        kind.declaration = Declaration(
+            code, roles, route, name, creates, is_transfer, archive_at_once, some_of, needs_session
+        )
+        COMMANDS[code] = declared = dataclass(frozen=True, slots=True)(kind)
+        return declared
+
+    return declare
+
+
+# --- orders -----------------------------------------------------------------------------------------------------------
+
+_Trader = Annotated[Name, About("by default the client itself; only admins can name another trader")]
+_AnyOrderId = Annotated[OrderId | ClientOrderId, About("id of the order, or its client order id")]
+
+
+@dataclass(slots=True, kw_only=True, repr=False)
+class OrderTerms(Generic[Number]):
+    """The optional terms of an order, which ``Order`` and ``OrderState`` share. They are keyword arguments.
+
+    ``display`` makes a limit order an iceberg. One of ``trigger_price``, ``trailing_ticks`` and ``trailing_bps`` makes
+    an order a stop. docs/reference/matching.md has the rules.
+    """
+
     time_in_force: TimeInForce = TimeInForce.GTC
-    expires: int | None = None
-    post_only: bool = False
-    self_trade: SelfTrade = SelfTrade.ALLOW
-    client_order_id: str = ""
-    display: int | None = None
-    funds: int | None = None
-    worst_price: int | None = None
-    trigger_price: int | None = None
-    take_profit: bool = False
-    trailing_ticks: int | None = None
-    trailing_bps: int | None = None
-    activation_price: int | None = None
-    reuses_id_of: int | None = None
-    revision: int = 0
+    expires: Annotated[Time | None, About("log time at which a `gtd` order ends; other orders have none")] = None
+    post_only: Annotated[bool, About("the order never trades on arrival")] = False
+    self_trade: Annotated[SelfTrade, About("what happens if it would trade with its own trader")] = SelfTrade.ALLOW
+    client_order_id: ClientOrderId = ""
+    display: Annotated[Lots[Number] | None, About("the displayed part of an iceberg")] = None
+    funds: Annotated[QuoteUnits[Number] | None, About("most that a market order trades; replaces `quantity`")] = None
+    worst_price: Annotated[Ticks[Number] | None, About("a market order doesn't trade beyond this price")] = None
+    trigger_price: Annotated[Ticks[Number] | None, About("bids trigger at or above it, asks at or below")] = None
+    take_profit: Annotated[bool, About("reverses the direction of `trigger_price` and `activation_price`")] = False
+    trailing_ticks: Annotated[
+        int | None, About("distance of a trailing stop from the best trade, in ticks", range=(1, c.MAX_INTEGER))
+    ] = None
+    trailing_bps: Annotated[
+        int | None, About("distance of a trailing stop from the best trade", Unit.BASIS_POINTS, (1, c.BASIS_POINTS - 1))
+    ] = None
+    activation_price: Annotated[Ticks[Number] | None, About("price at which a trailing stop begins to trail")] = None
+
+    def __repr__(self) -> str:  # that of a dataclass would begin with the terms, and hide the id and the price
+        kind: Any = type(self)
+        shown = (f"{field.name}={getattr(self, field.name)!r}" for field in fields_of(kind))
+        return f"{kind.__name__}({', '.join(shown)})"
+
+
+@dataclass(slots=True, repr=False)
+class Order(OrderTerms[int]):
+    """An order for ``quantity`` lots of ``pair`` at ``price`` ticks or better.
+
+    A market order has no price, and may name ``funds`` instead of a quantity. If ``id`` is None, the book assigns one.
+    ``revision`` must be that of the pair, so that an order never counts in the ticks and lots of an earlier definition.
+
+    In Python, the fields of ``OrderTerms`` are keyword arguments, and an order with ``funds`` has the quantity 0. An
+    enum may be given as its string, such as ``"bid"``. An unknown string raises ValueError.
+    """
+
+    id: ChosenId | None
+    pair: PairName
+    side: Side
+    price: Ticks[int] | None
+    quantity: Lots[int]
+    trader: _Trader = ""
+    type: OrderType = OrderType.LIMIT
+    _: KW_ONLY
+    reuses_id_of: Annotated[OrderId | None, About("a finished order, whose `client_order_id` this one may take")] = None
+    revision: Revision = 0
 
     def __post_init__(self) -> None:
         for field, enum in _ENUM_FIELDS:
             if type(value := getattr(self, field)) is not enum:
-                object.__setattr__(self, field, enum.parse(value, field))
+                setattr(self, field, enum.parse(value, field))
 
     def __str__(self) -> str:
         owner = f"{self.trader} " if self.trader else ""
@@ -84,8 +206,8 @@ class Order:
         return f"{owner}{self.side.name} {self.pair}@{price} qty={self.quantity}"
 
 
-@dataclass(frozen=True, slots=True)
-class PlaceOrder:
+@command(c.PLACE, TRADERS, op="place")
+class PlaceOrder(Command):
     """Place an order."""
 
     order: Order
@@ -123,22 +245,20 @@ def order_row(order: Order) -> Row:
     return row if terms == _NO_TERMS else row + _trimmed(terms)
 
 
-@dataclass(frozen=True, slots=True)
-class PlaceOco:
+@command(c.PLACE_OCO, TRADERS, op="oco")
+class PlaceOco(Command):
     """Place a limit order and a stop, of which one cancels the other.
 
-    The stop has the pair, side, quantity, trader, time in force, expiry and self-trade mode of ``order``. It is a limit
-    order if it has a ``stop_limit_price``, and otherwise a market order. ``client_list_id`` is a further client order
-    id that both orders share.
+    The stop has the pair, side, quantity, trader, time in force, expiry and self-trade mode of ``order``.
     """
 
-    order: Order
-    trigger_price: int
-    stop_limit_price: int | None = None
-    stop_worst_price: int | None = None
-    stop_id: int | None = None
-    stop_client_order_id: str = ""
-    client_list_id: str = ""
+    order: Annotated[Order, About("the limit order")]
+    trigger_price: Annotated[Ticks[int], About("bids trigger at or above it, asks at or below")]
+    stop_limit_price: Annotated[Ticks[int] | None, About("without it, the stop is a market order")] = None
+    stop_worst_price: Annotated[Ticks[int] | None, About("the `worst_price` of the stop")] = None
+    stop_id: ChosenId | None = None
+    stop_client_order_id: ClientOrderId = ""
+    client_list_id: Annotated[ClientOrderId, About("a further client order id that both orders share")] = ""
 
     def encoded(self) -> Row:
         limit = order_row(self.order)
@@ -148,42 +268,32 @@ class PlaceOco:
         return (c.PLACE_OCO, *limit[at.ID :], *padding, self.trigger_price, *_trimmed(stop))
 
 
-@dataclass(frozen=True, slots=True)
-class CancelOrder:
-    """Cancel an order, or ``quantity`` lots of it. An admin that names no trader acts for the owner.
+@command(c.CANCEL, TRADERS, op="cancel")
+class CancelOrder(Command):
+    """Cancel an order, or a part of its quantity. An admin that names no trader acts for the owner."""
 
-    If ``id`` is a string, it is a client order id of the trader. The same holds for ``AmendOrder``.
-    With ``unless_filled``, the cancel is rejected if the order has a fill.
-    """
-
-    id: int | str
-    quantity: int | None = None
-    trader: str = ""
-    unless_filled: bool = False
+    id: _AnyOrderId
+    quantity: Annotated[Lots[int] | None, About("the part to cancel; by default the whole order")] = None
+    trader: _Trader = ""
+    unless_filled: Annotated[bool, About("reject the cancel if a part of the order is filled")] = False
 
     def encoded(self) -> Row:
         return (c.CANCEL, self.id, *_trimmed((self.quantity, self.trader or None, self.unless_filled or None)))
 
 
-@dataclass(frozen=True, slots=True)
-class AmendOrder:
-    """Change the price or the total quantity (filled plus open) of an order. None leaves a value unchanged.
+@command(c.AMEND, TRADERS, op="amend", some_of=("price", "quantity"))
+class AmendOrder(Command):
+    """Change the price or the total quantity of an order. An omitted value stays as it is."""
 
-    With ``only_reduce``, the amend is rejected unless the quantity decreases and the price stays.
-    ``client_order_id`` replaces that of the order, which is free at once. If ``pair`` is given, the order must be
-    in it, and the pair must have this ``revision``: the numbers count in its ticks and lots. If ``side`` is given, the
-    order must have it.
-    """
-
-    id: int | str
-    price: int | None = None
-    quantity: int | None = None
-    trader: str = ""
-    only_reduce: bool = False
-    client_order_id: str = ""
-    pair: str = ""
-    revision: int = 0
-    side: Side | None = None
+    id: _AnyOrderId
+    price: Ticks[int] | None = None
+    quantity: Annotated[Lots[int] | None, About("the new total, including what is already filled")] = None
+    trader: _Trader = ""
+    only_reduce: Annotated[bool, About("reject the change unless it lowers the quantity and keeps the price")] = False
+    client_order_id: Annotated[ClientOrderId, About("replaces that of the order, which is free at once")] = ""
+    pair: Annotated[PairName, About("reject the change unless the order has this pair and `revision`")] = ""
+    revision: Revision = 0
+    side: Annotated[Side | None, About("reject the change unless the order has this side")] = None
 
     def encoded(self) -> Row:
         side = None if self.side is None else Side.parse(self.side, "side").code
@@ -191,362 +301,386 @@ class AmendOrder:
         return (c.AMEND, self.id, *_trimmed((*terms, self.pair or None, self.revision or None, side)))
 
 
-@dataclass(frozen=True, slots=True)
-class ReportOrder:
-    """Report an open or kept order, and change nothing. Unlike a query, the report has a place among the events."""
+@command(c.REPORT_ORDER, TRADERS)
+class ReportOrder(Command):
+    """Report an open or kept order, and change nothing. Unlike a query, the report has a position among the events."""
 
-    id: int | str
-    trader: str = ""
-
-    def encoded(self) -> Row:
-        return (c.REPORT_ORDER, self.id, *_trimmed((self.trader or None,)))
+    id: _AnyOrderId
+    trader: _Trader = ""
 
 
-@dataclass(frozen=True, slots=True)
-class CancelAll:
-    """Cancel all orders of a trader, or those in one pair. ``trader`` defaults to the principal."""
+@command(c.CANCEL_ALL, TRADERS)
+class CancelAll(Command):
+    """Cancel all orders of a trader, optionally only in one pair."""
 
-    trader: str = ""
-    pair: str | None = None
-
-    def encoded(self) -> Row:
-        return (c.CANCEL_ALL, *_trimmed((self.trader or None, self.pair)))
+    trader: _Trader = ""
+    pair: Annotated[PairName | None, About("by default all pairs")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class CancelAllAfter:
-    """Cancel all orders of a trader after ``timeout_ms``, up to a day. Each call replaces the timer, and 0 stops it."""
+@command(c.CANCEL_ALL_AFTER, TRADERS, "POST /v1/cancel_all_after")
+class CancelAllAfter(Command):
+    """Start, renew or stop the timer that cancels all orders of a trader."""
 
-    timeout_ms: int
-    trader: str = ""
+    timeout_ms: Annotated[
+        int, About("time until the orders are cancelled; 0 stops the timer", Unit.MILLISECONDS, (0, c.MAX_TIMEOUT_MS))
+    ]
+    trader: _Trader = ""
 
-    def encoded(self) -> Row:
-        return (c.CANCEL_ALL_AFTER, self.timeout_ms, *_trimmed((self.trader or None,)))
+
+# --- pairs ------------------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class PairSpec:
-    """The definition of a pair. ``tick`` and ``lot`` are decimals.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PairLimits:
+    """The limits and fees of a pair, which ``PairSpec`` and ``ChangePair`` share. They are keyword arguments.
 
-    The fields from ``max_quantity`` on can change later. ``max_value`` is in units of the quote asset. The collar is
-    ``collar_bps`` basis points around the last trade, or around ``reference_price`` until the next. Fees are in
-    millionths, and need accounts. ``min_value`` has the unit of ``max_value``. For all these, 0 means none. With
-    ``prevent_self_trade``, the self-trade mode ALLOW acts as CANCEL_OLDEST.
-
-    A ``halted`` pair accepts orders only after ``ResumePair``. With ``unless_delisted``, the definition is rejected if
-    a pair of this name was delisted. Automatic definitions use it.
+    From ``max_value`` on, 0 means none. Fees need accounts.
     """
 
-    pair: str
-    tick: str = "1"
-    lot: str = "1"
-    fills_kept: int = 1000
-    max_quantity: int | None = None
-    min_price: int | None = None
-    max_price: int | None = None
-    max_value: int | None = None
-    collar_bps: int | None = None
-    reference_price: int | None = None
-    maker_fee: int | None = None
-    taker_fee: int | None = None
-    min_quantity: int | None = None
-    min_value: int | None = None
-    prevent_self_trade: bool | None = None
-    halted: bool = False
-    unless_delisted: bool = False
+    max_quantity: Annotated[Lots[int] | None, About("largest quantity of an order; 2^53 - 1 means no limit")] = None
+    min_price: Annotated[Ticks[int] | None, About("lowest price of an order")] = None
+    max_price: Annotated[Ticks[int] | None, About("highest price of an order; 2^53 - 1 means no limit")] = None
+    max_value: Annotated[QuoteUnits[int] | None, About("largest value of an order; 0 means no limit")] = None
+    collar_bps: Annotated[Collar | None, About("accepted distance from the last trade; 0 means no limit")] = None
+    reference_price: Annotated[Ticks[int] | None, OR_ZERO, About("centre of the collar until the next trade")] = None
+    maker_fee: Annotated[FeeRate | None, About("fee of the resting order, as a share of what it receives")] = None
+    taker_fee: Annotated[FeeRate | None, About("fee of the incoming order, as a share of what it receives")] = None
+    min_quantity: Annotated[Lots[int] | None, OR_ZERO, About("smallest quantity of an order")] = None
+    min_value: Annotated[QuoteUnits[int] | None, About("smallest value of an order")] = None
+    prevent_self_trade: Annotated[bool | None, About("the self-trade mode `allow` acts as `cancel_oldest`")] = None
 
 
 @dataclass(frozen=True, slots=True)
-class DefinePair:
-    """Make a pair tradable. Repeating it with the same tick and lot changes nothing."""
+class PairSpec(PairLimits):
+    """The definition of a pair. A price of 1 is one ``tick``, and a quantity of 1 is one ``lot``.
+
+    Only the limits and fees can change later. Automatic definitions use ``unless_delisted``.
+    """
+
+    pair: PairName
+    tick: Annotated[DecimalText, About("price step, as a decimal of the quote asset", required=True)] = "1"
+    lot: Annotated[DecimalText, About("quantity step, as a decimal of the base asset", required=True)] = "1"
+    fills_kept: Annotated[int, About("number of recent fills that the group keeps", range=(0, c.MAX_FILLS_KEPT))] = 1000
+    _: KW_ONLY
+    halted: Annotated[bool, About("accept orders only after the pair is resumed")] = False
+    unless_delisted: Annotated[bool, About("reject the definition if a pair of this name was delisted")] = False
+
+
+@command(c.DEFINE_PAIR, ADMINS, "POST /v1/pairs", creates=True)
+class DefinePair(Command):
+    """Define a pair. Repeating it with the same tick and lot changes nothing."""
 
     spec: PairSpec
 
     def encoded(self) -> Row:
-        spec = self.spec
-        terms = (
-            None if spec.tick == "1" else spec.tick,
-            None if spec.lot == "1" else spec.lot,
-            None if spec.fills_kept == 1000 else spec.fills_kept,
-            *_pair_limits(spec),
-            spec.halted or None,
-            spec.unless_delisted or None,
-        )
-        return (c.DEFINE_PAIR, spec.pair, *_trimmed(terms))
+        return _row(c.DEFINE_PAIR, self.spec)
 
 
-@dataclass(frozen=True, slots=True)
-class ChangePair:
-    """Change the limits of a pair. None leaves a limit unchanged."""
+@command(c.CHANGE_PAIR, ADMINS, "PATCH /v1/pairs/{base}/{quote}", some_of=tuple(f.name for f in fields(PairLimits)))
+class ChangePair(PairLimits, Command):
+    """Change the limits or fees of a pair. Omitted ones stay as they are, and open orders keep their fees."""
 
-    pair: str
-    max_quantity: int | None = None
-    min_price: int | None = None
-    max_price: int | None = None
-    max_value: int | None = None
-    collar_bps: int | None = None
-    reference_price: int | None = None
-    maker_fee: int | None = None
-    taker_fee: int | None = None
-    min_quantity: int | None = None
-    min_value: int | None = None
-    prevent_self_trade: bool | None = None
-
-    def encoded(self) -> Row:
-        return (c.CHANGE_PAIR, self.pair, *_trimmed(_pair_limits(self)))
+    pair: PairName
 
 
-@dataclass(frozen=True, slots=True)
-class HaltPair:
-    """Reject new orders and amends in a pair until it is resumed. ``cancel`` also cancels its orders."""
-
-    pair: str
-    cancel: bool = False
-
-    def encoded(self) -> Row:
-        return (c.HALT_PAIR, self.pair, *_trimmed((self.cancel or None,)))
+_Cancel = Annotated[bool, About("also cancel the open orders")]
 
 
-@dataclass(frozen=True, slots=True)
-class ResumePair:
-    """End the halt of a pair."""
+@command(c.HALT_PAIR, ADMINS, "POST /v1/pairs/{base}/{quote}/halt")
+class HaltPair(Command):
+    """Halt a pair: reject new orders and amends until it is resumed."""
 
-    pair: str
-
-    def encoded(self) -> Row:
-        return (c.RESUME_PAIR, self.pair)
+    pair: PairName
+    cancel: _Cancel = False
 
 
-@dataclass(frozen=True, slots=True)
-class DelistPair:
-    """Close a halted pair without orders. Its past stays readable. If it has no fill, its name is free again."""
+@command(c.RESUME_PAIR, ADMINS, "POST /v1/pairs/{base}/{quote}/resume")
+class ResumePair(Command):
+    """Resume trading in a pair."""
 
-    pair: str
-
-    def encoded(self) -> Row:
-        return (c.DELIST_PAIR, self.pair)
+    pair: PairName
 
 
-@dataclass(frozen=True, slots=True)
-class Configure:
-    """Set the default limits, or those of one ``trader``. 0 means unlimited, and None leaves a limit unchanged.
+@command(c.DELIST_PAIR, ADMINS, "POST /v1/pairs/{base}/{quote}/delist")
+class DelistPair(Command):
+    """Delist a halted pair without orders. Its past stays readable. If it has no fill, its name is free again."""
 
-    A trader may have ``max_open_orders`` resting orders, and ``rate_commands`` commands and fills as a taker in each
-    window of ``rate_window_ms``; see docs/reference/matching.md. ``max_stops`` of its open orders may be waiting stops.
-    If all four are None, the trader returns to the defaults.
+    pair: PairName
 
-    ``finished_kept`` is the number of finished orders that are kept for each trader, from 1. ``reference_days`` is the
-    time for which the references of transfers are kept, 1 to 3,650. Both have only a default.
+
+# --- the venue and its traders ----------------------------------------------------------------------------------------
+
+
+@command(c.CONFIGURE, ADMINS)
+class Configure(Command):
+    """Set the limits of one ``trader``, or the defaults for traders without limits of their own.
+
+    Omitted limits stay as they are. If only ``trader`` is given, the defaults apply to this trader again.
+    ``finished_kept`` and ``reference_days`` have only a default.
     """
 
-    max_open_orders: int | None = None
-    rate_commands: int | None = None
-    rate_window_ms: int | None = None
-    trader: str = ""
-    max_stops: int | None = None
-    finished_kept: int | None = None
-    reference_days: int | None = None
+    max_open_orders: Annotated[Limit | None, About("limit of a trader's open orders; 0 means no limit")] = None
+    rate_commands: Annotated[
+        Limit | None, About("limit of a trader's commands and fills as a taker in each window; 0 means no limit")
+    ] = None
+    rate_window_ms: Annotated[Window | None, About("length of the window of `rate_commands`")] = None
+    trader: Name = ""
+    max_stops: Annotated[Limit | None, About("limit of a trader's waiting stops; 0 means no limit")] = None
+    finished_kept: Annotated[
+        int | None, About("finished orders that the group keeps for each trader", range=(1, c.MAX_FINISHED_KEPT))
+    ] = None
+    reference_days: Annotated[
+        int | None, About("days for which the group keeps the references of transfers", range=(1, c.MAX_REFERENCE_DAYS))
+    ] = None
 
     def encoded(self) -> Row:
         limits = (self.max_open_orders, self.rate_commands, self.rate_window_ms, self.max_stops)
         return (c.CONFIGURE, self.trader or None, *_trimmed((*limits, self.finished_kept, self.reference_days)))
 
 
-@dataclass(frozen=True, slots=True)
-class Halt:
-    """Reject new orders and amends in all pairs until Resume (the kill switch). ``cancel`` cancels all orders."""
+@command(c.HALT, ADMINS, "POST /v1/halt")
+class Halt(Command):
+    """Halt all pairs (kill switch). New orders and amends are rejected until ``Resume``."""
 
-    cancel: bool = False
-
-    def encoded(self) -> Row:
-        return (c.HALT, *_trimmed((self.cancel or None,)))
+    cancel: _Cancel = False
 
 
-@dataclass(frozen=True, slots=True)
-class Resume:
-    """Undo Halt. Pairs that were halted by HaltPair stay halted."""
-
-    def encoded(self) -> Row:
-        return (c.RESUME,)
+@command(c.RESUME, ADMINS, "POST /v1/resume")
+class Resume(Command):
+    """Undo the kill switch; pairs that were halted individually stay halted."""
 
 
-@dataclass(frozen=True, slots=True)
-class ResumeAfterTakeover:
-    """Let a book with accounts trade and pay out again after a recovery, a restore or a promotion. Halts stay."""
-
-    def encoded(self) -> Row:
-        return (c.RESUME_AFTER_TAKEOVER,)
+@command(c.RESUME_AFTER_TAKEOVER, ADMINS, "POST /v1/takeover/resume")
+class ResumeAfterTakeover(Command):
+    """Allow orders and payouts again after a recovery, a restore or a promotion; halts stay."""
 
 
-@dataclass(frozen=True, slots=True)
-class Suspend:
-    """Reject the new orders and amends of a trader until it is reinstated. ``cancel`` also cancels its orders.
+@command(c.SUSPEND, ADMINS, "POST /v1/suspend", archive_at_once=True)
+class Suspend(Command):
+    """Suspend a trader: reject its new orders and amends until it is reinstated.
 
-    The trader can read ``reason``. docs/venue/money.md has the rules of ``freeze_withdrawals``. If the trader is
-    suspended already, the defaults of these two leave them unchanged.
+    Without ``cancel``, its open orders can still trade. Its tokens stay valid. If the trader is suspended already, an
+    omitted ``reason`` or ``freeze_withdrawals`` stays as it is.
     """
 
-    trader: str
-    cancel: bool = False
-    reason: str = ""
-    freeze_withdrawals: bool | None = None
-
-    def encoded(self) -> Row:
-        return (c.SUSPEND, self.trader, *_trimmed((self.cancel or None, self.reason or None, self.freeze_withdrawals)))
+    trader: Name
+    cancel: _Cancel = False
+    reason: Annotated[str, About("the trader can read it", range=(0, c.MAX_SUSPENSION_REASON))] = ""
+    freeze_withdrawals: Annotated[bool | None, About("new withdrawals are rejected, and open ones not payable")] = None
 
 
-@dataclass(frozen=True, slots=True)
-class Reinstate:
+@command(c.REINSTATE, ADMINS, "POST /v1/reinstate")
+class Reinstate(Command):
     """End the suspension of a trader."""
 
-    trader: str
-
-    def encoded(self) -> Row:
-        return (c.REINSTATE, self.trader)
+    trader: Name
 
 
-@dataclass(frozen=True, slots=True)
-class Revoke:
-    """Revoke all tokens of a name that were issued until now, whatever their role."""
+@command(c.REVOKE, ADMINS, "POST /v1/revoke", archive_at_once=True)
+class Revoke(Command):
+    """Revoke all tokens of a name that were issued until now, whatever their role.
 
-    name: str
-
-    def encoded(self) -> Row:
-        return (c.REVOKE, self.name)
-
-
-@dataclass(frozen=True, slots=True)
-class EnableAccounts:
-    """Give the book spot accounts. This is possible only before the first pair is defined, and cannot be undone."""
-
-    def encoded(self) -> Row:
-        return (c.ENABLE_ACCOUNTS,)
-
-
-@dataclass(frozen=True, slots=True)
-class OpenAccount:
-    """Give a trader an empty account. A deposit or a move to a new name opens one too."""
-
-    trader: str
-
-    def encoded(self) -> Row:
-        return (c.OPEN_ACCOUNT, self.trader)
-
-
-@dataclass(frozen=True, slots=True)
-class CloseAccount:
-    """Remove an account without balances and open orders. The limits and the suspension of its trader stay."""
-
-    trader: str
-
-    def encoded(self) -> Row:
-        return (c.CLOSE_ACCOUNT, self.trader)
-
-
-@dataclass(frozen=True, slots=True)
-class DefineAsset:
-    """Define an asset whose unit is 10^-``decimals``. A new pair defines its unknown assets with the default.
-
-    With 10 or more decimals, the supply stays below a billion. ``small_supply`` must confirm that this is enough.
+    Tokens that are issued from ``valid_from_ms`` of the event on are valid. That is about 11 s later.
     """
 
-    asset: str
-    decimals: int = c.DEFAULT_DECIMALS
-    small_supply: bool = False
+    name: Annotated[Name, About("subject of the tokens")]
+
+
+# --- accounts and transfers -------------------------------------------------------------------------------------------
+
+_Reason = Annotated[str, About("the trader can read it", range=(0, c.MAX_TRANSFER_REASON))]
+_PaymentTime = Annotated[Time, About("time of the payment, which is the same in every repeat")]
+
+
+@command(c.ENABLE_ACCOUNTS, ADMINS)
+class EnableAccounts(Command):
+    """Give the book spot accounts. This is possible only before the first pair is defined, and cannot be undone."""
+
+
+@command(c.OPEN_ACCOUNT, ADMINS, "POST /v1/accounts", creates=True)
+class OpenAccount(Command):
+    """Open an empty account. A deposit or a move to a new name opens one too."""
+
+    trader: Name
+
+
+@command(c.CLOSE_ACCOUNT, ADMINS, "POST /v1/accounts/close")
+class CloseAccount(Command):
+    """Close an account that has no balance and no open order. The limits and the suspension of its trader stay."""
+
+    trader: Name
+
+
+@command(c.DEFINE_ASSET, ADMINS, "POST /v1/assets", creates=True)
+class DefineAsset(Command):
+    """Define an asset. Its ``decimals`` can't change, and a new pair defines its unknown assets with the default."""
+
+    asset: Asset
+    decimals: Decimals = c.DEFAULT_DECIMALS
+    small_supply: Annotated[bool, About("confirms 10 or more decimals, which limit the supply to a billion")] = False
 
     def encoded(self) -> Row:
         return (c.DEFINE_ASSET, self.asset, self.decimals, *_trimmed((self.small_supply or None,)))
 
 
 @dataclass(frozen=True, slots=True)
-class Deposit:
-    """Add ``amount`` units to a balance.
-
-    ``reference`` identifies the payment with 1 to 128 ASCII characters, and ``time_ms`` is its time in milliseconds
-    since 1970. A repeat with the same two changes nothing. ``reason`` has up to 200 characters. docs/venue/money.md has
-    the rules of all transfers.
-    """
-
-    reference: str
-    time_ms: int
-    trader: str
-    asset: str
-    amount: int
-    reason: str = ""
+class _Payment(Command):
+    reference: Reference
+    time_ms: _PaymentTime
+    trader: Name
+    asset: Asset
+    amount: AssetUnits[int]
+    reason: _Reason = ""
 
     def encoded(self) -> Row:
-        return (c.DEPOSIT, *_identity(self), self.trader, self.asset, _amount(self.amount))
+        identity = (self.reference, self.reason or None, self.time_ms)
+        return (self.declaration.code, *identity, self.trader, self.asset, _amount(self.amount))
 
 
-@dataclass(frozen=True, slots=True)
-class RequestWithdrawal:
-    """Hold ``amount`` free units until the request is settled or voided. The fields are those of ``Deposit``."""
-
-    reference: str
-    time_ms: int
-    trader: str
-    asset: str
-    amount: int
-    reason: str = ""
-
-    def encoded(self) -> Row:
-        return (c.REQUEST_WITHDRAWAL, *_identity(self), self.trader, self.asset, _amount(self.amount))
+@command(c.DEPOSIT, WALLETS, "POST /v1/deposits", is_transfer=True)
+class Deposit(_Payment):
+    """Add to the balance of a trader. A repeat with the same ``reference`` and ``time_ms`` changes nothing."""
 
 
-@dataclass(frozen=True, slots=True)
-class SettleWithdrawal:
-    """Remove the amount that a request holds, because it is paid out."""
-
-    reference: str
-    reason: str = ""
-
-    def encoded(self) -> Row:
-        return (c.SETTLE_WITHDRAWAL, self.reference, *_trimmed((self.reason or None,)))
+@command(c.REQUEST_WITHDRAWAL, WALLETS, "POST /v1/withdrawals", is_transfer=True)
+class RequestWithdrawal(_Payment):
+    """Request a withdrawal, which holds its amount until it is settled or voided. A repeat changes nothing."""
 
 
-@dataclass(frozen=True, slots=True)
-class VoidWithdrawal:
-    """Free the amount that a request holds, because it will never be paid out."""
+@command(c.SETTLE_WITHDRAWAL, WALLETS, "POST /v1/withdrawals/settle", is_transfer=True)
+class SettleWithdrawal(Command):
+    """Remove the amount that a request holds, because it is paid out. A repeat changes nothing."""
 
-    reference: str
-    reason: str = ""
+    reference: Reference
+    reason: _Reason = ""
 
-    def encoded(self) -> Row:
-        return (c.VOID_WITHDRAWAL, self.reference, *_trimmed((self.reason or None,)))
+
+@command(c.VOID_WITHDRAWAL, WALLETS, "POST /v1/withdrawals/void", is_transfer=True)
+class VoidWithdrawal(Command):
+    """Free the amount that a request holds, because it will never be paid out. A repeat changes nothing."""
+
+    reference: Reference
+    reason: _Reason = ""
 
 
 @dataclass(frozen=True, slots=True)
 class Movement:
-    """A part of a ``Move``, in units of the asset."""
+    """An amount that a ``Move`` takes from one account to another."""
 
-    from_trader: str
-    to_trader: str
-    asset: str
-    amount: int
+    from_trader: Annotated[Name, About("the trader that pays")]
+    to_trader: Annotated[Name, About("the trader that receives")]
+    asset: Asset
+    amount: AssetUnits[int]
 
 
-@dataclass(frozen=True, slots=True)
-class Move:
-    """Move free units between accounts: 1 to 16 movements in order, all or none. See ``Deposit`` for the rest."""
+@command(c.MOVE, WALLETS, "POST /v1/moves", is_transfer=True)
+class Move(Command):
+    """Move free amounts between accounts. A repeat with the same ``reference`` and ``time_ms`` changes nothing."""
 
-    reference: str
-    time_ms: int
-    movements: Sequence[Movement]
-    reason: str
+    reference: Reference
+    time_ms: _PaymentTime
+    movements: Annotated[Sequence[Movement], About("executed in order, all or none", range=(1, c.MAX_MOVEMENTS))]
+    reason: Annotated[_Reason, About(range=(1, c.MAX_TRANSFER_REASON))]
 
     def encoded(self) -> Row:
         rows = ((each.from_trader, each.asset, _amount(each.amount), each.to_trader) for each in self.movements)
-        return (c.MOVE, *_identity(self), *(field for row in rows for field in row))
+        return (c.MOVE, self.reference, self.reason or None, self.time_ms, *(field for row in rows for field in row))
 
 
-def _identity(transfer: Deposit | RequestWithdrawal | Move) -> Row:
-    return (transfer.reference, transfer.reason or None, transfer.time_ms)
+# --- mailboxes --------------------------------------------------------------------------------------------------------
+# docs/reference/mailboxes.md has their rules. These commands omit no fields in the log.
 
 
-def _pair_limits(pair: PairSpec | ChangePair) -> Row:
-    band = (pair.max_quantity, pair.min_price, pair.max_price)
-    controls = (_amount(pair.max_value), pair.collar_bps, pair.reference_price, pair.maker_fee, pair.taker_fee)
-    return (*band, *controls, pair.min_quantity, _amount(pair.min_value), pair.prevent_self_trade)
+_Sent = Annotated[int, About("number of the last item that the owner has passed on")]
+
+
+@command(c.ATTACH, TRADERS, needs_session=True)
+class Attach(Command):
+    """Make the session the owner of a mailbox, and append an admin item. The first one creates the mailbox.
+
+    ``number`` is that of the inbound message. With ``reset``, it must be 1, and the items are numbered from 1 again.
+    """
+
+    name: MailboxName
+    with_reports: bool
+    number: int
+    reset: bool = False
+    trader: _Trader = ""
+
+    def encoded(self) -> Row:
+        return (c.ATTACH, self.name, self.trader or None, self.with_reports, self.number, self.reset)
+
+
+@command(c.DELIVER, TRADERS, needs_session=True)
+class Deliver(Command):
+    """Use the inbound numbers from ``number`` to before ``next``, and execute ``command`` as the mailbox's trader.
+
+    The command is a ``PlaceOrder``, ``CancelOrder``, ``AmendOrder``, ``CancelAll`` or ``ReportOrder``. The item with
+    its answer has ``request`` as its text, up to 256 bytes.
+    """
+
+    name: MailboxName
+    sent: _Sent
+    number: int
+    next: int
+    request: str = ""
+    command: Command | None = None
+    trader: _Trader = ""
+
+    def encoded(self) -> Row:
+        row = (c.DELIVER, self.name, self.trader or None, self.sent, self.number, self.next, self.request)
+        return row if self.command is None else row + self.command.encoded()
+
+
+@command(c.APPEND, TRADERS, needs_session=True)
+class Append(Command):
+    """Append ``text``, up to 1,024 bytes, unless it is None. Then leave out ``skip`` numbers, up to 10,000."""
+
+    name: MailboxName
+    sent: _Sent
+    text: str | None = None
+    is_admin: bool = False
+    skip: int = 0
+    trader: _Trader = ""
+
+    def encoded(self) -> Row:
+        return (c.APPEND, self.name, self.trader or None, self.sent, self.text, self.is_admin, self.skip)
+
+
+@command(c.DROP_MAILBOX, ADMINS, "POST /v1/mailboxes/drop")
+class DropMailbox(Command):
+    """Remove a mailbox that has no owner. Its numbers and items are lost."""
+
+    name: MailboxName
+    trader: Name
+
+    def encoded(self) -> Row:
+        return (c.DROP_MAILBOX, self.name, self.trader or None)
+
+
+# --- encoding ---------------------------------------------------------------------------------------------------------
+
+
+@cache
+def record_of(kind: Any) -> Any:
+    """Return the dataclass whose fields are the keys of a command in JSON.
+
+    That is the command itself, unless it only wraps a record. For example, ``PlaceOrder`` has the keys of ``Order``.
+    """
+    hints = [field.hint for field in fields_of(kind)]
+    return hints[0] if len(hints) == 1 and is_dataclass(hints[0]) else kind
+
+
+def _row(code: int, record: Any) -> Row:
+    """Return the code and the fields of a record. A default is written as nil, and trailing defaults are omitted."""
+    required, optional = [], []
+    for name, _, default, about in fields_of(record.__class__):
+        value = _amount(getattr(record, name)) if about.is_amount else getattr(record, name)
+        if default is MISSING:
+            required.append(value)
+        else:
+            optional.append(None if value == default else value)
+    return (code, *required, *_trimmed(tuple(optional)))
 
 
 def _amount(units: int | None) -> int | str | None:
@@ -554,9 +688,9 @@ def _amount(units: int | None) -> int | str | None:
     return str(units) if isinstance(units, int) and units > c.MAX_INTEGER else units
 
 
-def _trimmed(places: tuple[Any, ...]) -> tuple[Any, ...]:
+def _trimmed(values: tuple[Any, ...]) -> tuple[Any, ...]:
     """Remove trailing None values."""
-    end = len(places)
-    while end and places[end - 1] is None:
+    end = len(values)
+    while end and values[end - 1] is None:
         end -= 1
-    return places[:end]
+    return values[:end]

@@ -14,8 +14,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from datetime import UTC, datetime  # noqa: TID251 - formats log time, and reads no clock
-from decimal import Decimal
-from typing import Any, ClassVar, Generic, TypeAlias, TypeVar
+from typing import Annotated, Any, ClassVar, Generic, TypeAlias
 
 from orderbook.book.messages.enums import (
     CancelReason,
@@ -30,8 +29,9 @@ from orderbook.book.messages.enums import (
     TransferStatus,
     TransferType,
 )
+from orderbook.book.messages.field_types import UPPER_LIMIT, AssetUnits, Lots, QuoteUnits, ReceivedUnits, Ticks
+from orderbook.book.messages.field_types import Number as Number
 
-Number = TypeVar("Number", int, Decimal)
 _ZERO: Any = 0  # a default for both kinds of Number
 _RULES = {
     RejectReason.INVALID_EXPIRY: "gtd requires expires, in milliseconds since 1970; other orders must not have it",
@@ -86,9 +86,9 @@ class Accepted(BaseEvent, Generic[Number]):
     order_id: int
     pair: str
     side: Side
-    price: Number | None
-    quantity: Number
-    resting: Number
+    price: Ticks[Number] | None
+    quantity: Lots[Number]
+    resting: Lots[Number]
     trader: str
     type: OrderType
     time_in_force: TimeInForce
@@ -137,11 +137,11 @@ class Fill(BaseEvent, Generic[Number]):
     bid_order_id: int
     ask_order_id: int
     pair: str
-    price: Number
-    quantity: Number
+    price: Ticks[Number]
+    quantity: Lots[Number]
     taker_side: Side
-    bid_open: Number
-    ask_open: Number
+    bid_open: Lots[Number]
+    ask_open: Lots[Number]
     time_ms: int
     bid_trader: str
     ask_trader: str
@@ -160,9 +160,9 @@ class Cancelled(BaseEvent, Generic[Number]):
     order_id: int
     pair: str
     side: Side
-    price: Number | None
-    quantity: Number
-    open: Number
+    price: Ticks[Number] | None
+    quantity: Lots[Number]
+    open: Lots[Number]
     trader: str
     reason: CancelReason
 
@@ -176,14 +176,14 @@ class Amended(BaseEvent, Generic[Number]):
     order_id: int
     pair: str
     side: Side
-    price: Number
-    quantity: Number
-    open: Number
-    resting: Number
+    price: Ticks[Number]
+    quantity: Lots[Number]
+    open: Lots[Number]
+    resting: Lots[Number]
     trader: str
-    old_price: Number
-    old_quantity: Number
-    old_open: Number
+    old_price: Ticks[Number]
+    old_quantity: Lots[Number]
+    old_open: Lots[Number]
     kept_place: bool
 
 
@@ -196,8 +196,8 @@ class Expired(BaseEvent, Generic[Number]):
     order_id: int
     pair: str
     side: Side
-    price: Number
-    quantity: Number
+    price: Ticks[Number]
+    quantity: Lots[Number]
     trader: str
 
 
@@ -211,17 +211,17 @@ class PairDefined(BaseEvent, Generic[Number]):
     tick: str
     lot: str
     fills_kept: int
-    max_quantity: Number
-    min_price: Number
-    max_price: Number
+    max_quantity: Annotated[Lots[Number], UPPER_LIMIT]
+    min_price: Ticks[Number]
+    max_price: Annotated[Ticks[Number], UPPER_LIMIT]
     is_new: bool
-    max_value: Number = _ZERO
+    max_value: QuoteUnits[Number] = _ZERO
     collar_bps: int = 0
-    reference_price: Number = _ZERO
+    reference_price: Ticks[Number] = _ZERO
     maker_fee: int = 0
     taker_fee: int = 0
-    min_quantity: Number = _ZERO
-    min_value: Number = _ZERO
+    min_quantity: Lots[Number] = _ZERO
+    min_value: QuoteUnits[Number] = _ZERO
     prevent_self_trade: bool = False
 
 
@@ -232,16 +232,16 @@ class PairChanged(BaseEvent, Generic[Number]):
     kind = EventKind.PAIR_CHANGED
 
     pair: str
-    max_quantity: Number
-    min_price: Number
-    max_price: Number
-    max_value: Number = _ZERO
+    max_quantity: Annotated[Lots[Number], UPPER_LIMIT]
+    min_price: Ticks[Number]
+    max_price: Annotated[Ticks[Number], UPPER_LIMIT]
+    max_value: QuoteUnits[Number] = _ZERO
     collar_bps: int = 0
-    reference_price: Number = _ZERO
+    reference_price: Ticks[Number] = _ZERO
     maker_fee: int = 0
     taker_fee: int = 0
-    min_quantity: Number = _ZERO
-    min_value: Number = _ZERO
+    min_quantity: Lots[Number] = _ZERO
+    min_value: QuoteUnits[Number] = _ZERO
     prevent_self_trade: bool = False
 
 
@@ -329,10 +329,10 @@ class Continued(BaseEvent, Generic[Number]):
     order_id: int
     pair: str
     side: Side
-    price: Number | None
-    quantity: Number
-    open: Number
-    resting: Number
+    price: Ticks[Number] | None
+    quantity: Lots[Number]
+    open: Lots[Number]
+    resting: Lots[Number]
     trader: str
 
 
@@ -349,9 +349,9 @@ class Report(BaseEvent, Generic[Number]):
     order_id: int
     pair: str
     side: Side
-    price: Number | None
-    quantity: Number
-    open: Number
+    price: Ticks[Number] | None
+    quantity: Lots[Number]
+    open: Lots[Number]
     trader: str
     client_order_id: str
     type: OrderType
@@ -359,27 +359,27 @@ class Report(BaseEvent, Generic[Number]):
     execution: Execution
     status: OrderStatus
     reason: CancelReason | None
-    filled: Number
-    value: Number
-    fee: Number
+    filled: Lots[Number]
+    value: QuoteUnits[Number]
+    fee: ReceivedUnits[Number]
     created_ms: int
     time_ms: int
     trade_id: int
-    last_price: Number
-    last_quantity: Number
-    last_fee: Number
+    last_price: Ticks[Number]
+    last_quantity: Lots[Number]
+    last_fee: ReceivedUnits[Number]
     is_maker: bool
     expires: int
     post_only: bool
     self_trade: SelfTrade
-    display: Number
-    funds: Number
-    worst_price: Number
-    trigger_price: Number
+    display: Lots[Number]
+    funds: QuoteUnits[Number]
+    worst_price: Ticks[Number]
+    trigger_price: Ticks[Number]
     take_profit: bool
     trailing_ticks: int
     trailing_bps: int
-    activation_price: Number
+    activation_price: Ticks[Number]
     linked_order_id: int
     client_list_id: str
 
@@ -479,10 +479,10 @@ class Transferred(BaseEvent, Generic[Number]):
     type: TransferType
     status: TransferStatus
     asset: str
-    amount: Number
+    amount: AssetUnits[Number]
     is_credit: bool
-    free: Number
-    held: Number
+    free: AssetUnits[Number]
+    held: AssetUnits[Number]
     transfer_ms: int
     time_ms: int
     author: str

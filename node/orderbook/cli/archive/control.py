@@ -19,7 +19,7 @@ from orderbook.cli.framework.program import check_pattern
 from orderbook.cli.framework.tables import print_json, print_result, printable
 from orderbook.client.async_client import AsyncClient
 from orderbook.protocol import patterns
-from orderbook.protocol.archive_responses import PromotionResponse
+from orderbook.protocol.responses import PromotionResponse
 from raftgroup.lowlevel.archive import time_text
 
 

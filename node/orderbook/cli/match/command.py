@@ -20,6 +20,7 @@ from orderbook.cli.framework.output import STANDARD, check_files
 from orderbook.cli.match.files import (
     FORMAT_HELP,
     FileFormat,
+    check_commands,
     describe,
     event_line,
     open_writer,
@@ -50,7 +51,8 @@ def match(
 ) -> None:
     """Execute a command file with the matching engine alone, without a group.
 
-    A rejected command is an event, and the next one is executed. An invalid line ends the run.
+    A rejected command is an event, and the next one is executed. If a file of JSON has an invalid line, such as
+    one with an unknown key, nothing is executed. In a pipe or a LOBSTER file, an invalid line ends the run.
 
     Exit codes: 0 done, 2 invalid line or arguments, 5 an output could not be written.
 
@@ -60,6 +62,7 @@ def match(
     deviations = Counter[Deviation]()
     try:
         matcher = Matcher(read_pairs(file, instruments, format))
+        check_commands(file, format)
         with ExitStack() as opened:
             lines: Iterable[bytes] = sys.stdin.buffer if file == STANDARD else opened.enter_context(file.open("rb"))
             output = None if events is None else open_writer(events, opened)

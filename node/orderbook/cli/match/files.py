@@ -7,34 +7,37 @@ A file contains one JSON object per line, or LOBSTER messages (``lobster.py``):
     {"op":"cancel","id":1,"quantity":5,"trader":"bob"}
     {"op":"amend","id":1,"price":300400,"quantity":12}
 
-``type``, ``time_in_force`` (or ``tif``), ``post_only``, ``self_trade``, ``expires`` and ``trader`` are optional, as are
-the ``quantity`` of a cancel and the ``price`` and ``quantity`` of an amend. Unknown keys are ignored. ``t`` is the time
+``op`` names a command of ``book.messages.commands``, and the other keys are its fields, as in HTTP. ``t`` is the time
 of the line in seconds. ``expires`` is in milliseconds. ``match`` compares it with ``t``; a group counts it from 1970.
-``_COMMANDS`` has the other commands and keys.
 
-A line is invalid if it is not such an object, or if its meaning is unclear: a repeated key, a known key in another
-spelling (``timeInForce``), or an invalid time. An invalid value, on the other hand, affects only its command: the value
-is replaced by -1, which no field allows, and the book rejects the command with the matching reason.
+Recorded files use three short forms: ``tif`` for ``time_in_force``, ``client_order_id`` in place of the ``id`` of a
+cancel or an amend, and an "oco" that has the keys of its ``order`` beside its own.
+
+A line is invalid if it is not such an object, or if its meaning is unclear: a repeated key, an unknown key, or an
+invalid time. An invalid value, on the other hand, affects only its command: the value is replaced by -1, which no field
+allows, and the book rejects the command with the matching reason.
 """
 
 from __future__ import annotations
 
-import dataclasses
 import json
 import math
 import sys
-from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack
+from dataclasses import MISSING, is_dataclass
+from difflib import get_close_matches
 from enum import StrEnum
+from functools import cache, partial
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, get_args, get_origin
 
 from orderbook.book import to_json
 from orderbook.book.messages import constants as c
-from orderbook.book.messages.commands import ChangePair, Order, PairSpec, PlaceOco
-from orderbook.book.messages.enums import OrderType, SelfTrade, Side, TimeInForce
-from orderbook.book.messages.raw_events import AMOUNT_FIELDS
+from orderbook.book.messages.commands import COMMANDS, Command, Order, PairSpec, record_of
+from orderbook.book.messages.enums import CodedEnum
+from orderbook.book.messages.field_types import DeclaredField, choices, fields_of
 from orderbook.cli.framework.output import STANDARD, open_text_output
 from orderbook.cli.match.lobster import Deviation, milliseconds, pair_of, read_lobster
 from orderbook.cli.match.matcher import InvalidLine, Line
@@ -51,55 +54,9 @@ FORMAT_HELP = """One JSON object per line, with prices in ticks and quantities i
 
 "op":"amend", id, [price, quantity, trader, only_reduce]
 
-Each command may have a time in seconds, "t". For other order types and accounts, see docs/reference/matching.md."""
+Each command may have a time in seconds, "t". For other order types and commands, see docs/trading/backtest.md."""
 
-
-def _keys(command: Any) -> tuple[str, ...]:
-    return tuple(field.name for field in dataclasses.fields(command))
-
-
-def _positions(keys: tuple[str, ...]) -> dict[str, int]:
-    """Return the position of each key in a command. Of the two trigger prices in "oco", this is that of the stop."""
-    positions = {key: position for position, key in enumerate(keys, start=1)}
-    return positions | {"tif": positions["time_in_force"]} if "time_in_force" in positions else positions
-
-
-_TRANSFER_KEYS = ("reference", "reason", "time_ms", "trader", "asset", "amount")
-# For each "op": its code, and its keys in the order of the command's fields
-_COMMANDS: dict[str, tuple[int, tuple[str, ...]]] = {
-    "place": (c.PLACE, _keys(Order)),
-    "cancel": (c.CANCEL, ("id", "quantity", "trader", "unless_filled")),
-    "amend": (c.AMEND, ("id", "price", "quantity", "trader", "only_reduce")),
-    "oco": (c.PLACE_OCO, _keys(Order) + _keys(PlaceOco)[1:]),
-    "cancel_all": (c.CANCEL_ALL, ("trader", "pair")),
-    "cancel_all_after": (c.CANCEL_ALL_AFTER, ("timeout_ms", "trader")),
-    "enable_accounts": (c.ENABLE_ACCOUNTS, ()),
-    "open_account": (c.OPEN_ACCOUNT, ("trader",)),
-    "close_account": (c.CLOSE_ACCOUNT, ("trader",)),
-    "define_asset": (c.DEFINE_ASSET, ("asset", "decimals", "small_supply")),
-    "define_pair": (c.DEFINE_PAIR, _keys(PairSpec)),
-    "change_pair": (c.CHANGE_PAIR, _keys(ChangePair)),
-    "deposit": (c.DEPOSIT, _TRANSFER_KEYS),
-    "request_withdrawal": (c.REQUEST_WITHDRAWAL, _TRANSFER_KEYS),
-    "settle_withdrawal": (c.SETTLE_WITHDRAWAL, ("reference", "reason")),
-    "void_withdrawal": (c.VOID_WITHDRAWAL, ("reference", "reason")),
-    "suspend": (c.SUSPEND, ("trader", "cancel", "reason", "freeze_withdrawals")),
-    "reinstate": (c.REINSTATE, ("trader",)),
-}
-_POSITIONS = {op: _positions(keys) for op, (_, keys) in _COMMANDS.items()}
-# These commands are longer only if further fields are used.
-_USUAL_LENGTHS = {
-    c.PLACE: 12,
-    c.DEFINE_PAIR: 8,
-    c.CHANGE_PAIR: 5,
-    c.SUSPEND: 3,
-    c.DEFINE_ASSET: 3,
-    c.SETTLE_WITHDRAWAL: 2,
-    c.VOID_WITHDRAWAL: 2,
-}
-_ENUMS = {"side": Side, "type": OrderType, "time_in_force": TimeInForce, "tif": TimeInForce, "self_trade": SelfTrade}
-_KEYS = frozenset(("op", "t", "tif", *(key for _, keys in _COMMANDS.values() for key in keys)))
-_SPELLED = {key.replace("_", ""): key for key in _KEYS}
+_OPS: dict[str, Any] = {kind.declaration.op: kind for kind in COMMANDS.values() if not kind.declaration.needs_session}
 
 
 class FileFormat(StrEnum):
@@ -127,6 +84,16 @@ def read_commands(
     if format is FileFormat.LOBSTER:
         return read_lobster(lines, pair_of(file.name).pair, deviations)
     return read_json_lines(lines)
+
+
+def check_commands(file: Path, format: FileFormat) -> None:
+    """Raise InvalidLine for the first invalid line of a file of JSON, so that the caller executes no part of it.
+
+    A pipe can be read only once. It is not checked here, and its invalid line ends the run when it is reached.
+    """
+    if format is FileFormat.JSONL and file != STANDARD and file.is_file():
+        with file.open("rb") as lines:
+            deque(read_json_lines(lines), maxlen=0)
 
 
 def describe(error: Exception, file: Path) -> str:
@@ -164,18 +131,12 @@ def read_json_lines(lines: Iterable[bytes]) -> Iterator[Line]:
             raise InvalidLine(number, f"invalid JSON: {error}") from error
         if type(document) is not dict:
             raise InvalidLine(number, "not a JSON object")
-        if type(document.get("op")) is not str or document["op"] not in _COMMANDS:
-            raise InvalidLine(number, f'"op" must be one of {", ".join(_COMMANDS)}, not {document.get("op")!r}')
-        if unread := document.keys() - _KEYS:
-            _check_spelling(number, unread)
-        if document["op"] in ("place", "oco") and _differ(document.get("tif"), document.get("time_in_force")):
-            raise InvalidLine(number, '"tif" and "time_in_force" mean the same and have different values')
         try:
-            time_ms = _milliseconds(document.get("t"))
+            time_ms, command = _milliseconds(document.pop("t", None)), _command(document)
         except ValueError as error:
             raise InvalidLine(number, str(error)) from error
-        pair = None if document["op"] == "define_pair" else document.get("pair")
-        yield Line(number, time_ms, _row(document), pair if type(pair) is str else None)
+        pair = getattr(getattr(command, "order", command), "pair", None)
+        yield Line(number, time_ms, command.encoded(), pair if pair and type(pair) is str else None)
 
 
 def read_instruments(text: str) -> list[PairSpec]:
@@ -203,72 +164,95 @@ def _milliseconds(seconds: Any) -> int | None:
     return min(milliseconds(seconds), c.MAX_INTEGER)
 
 
-def _row(document: dict[str, Any]) -> tuple[Any, ...]:
-    """Return a command in its positional form."""
-    (code, keys), positions = _COMMANDS[document["op"]], _POSITIONS[document["op"]]
-    row: list[Any] = [code] + [None] * len(keys)
-    last = _USUAL_LENGTHS.get(code, len(row)) - 1
+def _command(document: dict[str, Any]) -> Command:
+    """Return the command of a line. Raises ValueError."""
+    op = document.pop("op", None)
+    if type(op) is not str or op not in _OPS:
+        raise ValueError(f'"op" must be one of {", ".join(_OPS)}, not {op!r}')
+    if op in ("cancel", "amend") and document.get("id") is None:
+        name = document.pop("client_order_id", None)
+        document["id"] = name if name is None or type(name) is str else INVALID
+    elif op == "oco" and "order" not in document:
+        own = {key: document.pop(key) for key in _readers(_OPS[op]) if key in document}
+        document = own | {"order": document}
+    kind = _OPS[op]
+    record = _record(record_of(kind), document)
+    return record if type(record) is kind else kind(record)  # type: ignore[no-any-return]
+
+
+def _record(kind: Any, document: Any) -> Any:
+    """Return a command, or a record in a command, from a JSON object. Raises ValueError."""
+    if type(document) is not dict:
+        raise ValueError(f"expected a JSON object with the keys of {kind.__name__}, not {document!r:.40}")
+    readers, values = _readers(kind), _missing(kind).copy()
+    if kind is Order:
+        if (short := document.pop("tif", None)) is not None:
+            if document.get("time_in_force") not in (None, short):
+                raise ValueError('"tif" and "time_in_force" mean the same and have different values')
+            document["time_in_force"] = short
+        if document.get("funds") is not None:
+            values["quantity"] = 0
     for key, found in document.items():
-        if found is not None and (position := positions.get(key)):
-            row[position] = _field(key, found)
-            if position > last:
-                last = position
-    if code in (c.CANCEL, c.AMEND):
-        row[1] = _order_id(row[1], _value(document.get("client_order_id")))
-    elif code == c.PLACE and document.get("funds") is not None and document.get("quantity") is None:
-        row[positions["quantity"]] = 0
-    return tuple(row[: last + 1])
+        if key not in readers:
+            similar = get_close_matches(key[:80].lower(), readers, n=1)
+            raise ValueError(f'unknown key "{key[:80]}"' + (f'; did you mean "{similar[0]}"?' if similar else ""))
+        if found is not None:
+            values[key] = readers[key](found)
+    return kind(**values)
 
 
-def _field(key: str, found: Any) -> Any:
-    if key in _ENUMS:
-        return _code(_ENUMS[key], found)
-    return _amount(_value(found)) if key in AMOUNT_FIELDS else _value(found)
+@cache
+def _readers(kind: Any) -> dict[str, Callable[[Any], Any]]:
+    """Return the function that converts the value of each key."""
+    return {field.name: _reader(field) for field in fields_of(kind)}
 
 
-def _order_id(id: Any, client_order_id: Any) -> Any:
-    """Return the field that names an order. The book distinguishes both kinds of id by their type."""
-    if id is None and client_order_id is not None:
-        return client_order_id if type(client_order_id) is str else INVALID
-    return INVALID if type(id) is str else id
+@cache
+def _missing(kind: Any) -> dict[str, Any]:
+    """Return the values of the required fields for a line that omits them. The book rejects the command then."""
+    required = (field for field in fields_of(kind) if field.default is MISSING)
+    return {field.name: _reader(field)(None) for field in required}
 
 
-def _amount(value: Any) -> Any:
-    """Accept an amount as a number or as digits. A command has digits only for a large one."""
-    if type(value) is str:
-        try:
-            value = strict.whole_number(value)
-        except ValueError:
-            return INVALID
-    return str(value) if type(value) is int and value > c.MAX_INTEGER else value
+def _reader(field: DeclaredField) -> Callable[[Any], Any]:
+    types = [kind for kind, _ in choices(field.hint)]
+    if is_dataclass(types[0]):
+        return lambda found: _record(types[0], {} if found is None else found)
+    if get_origin(types[0]) is Sequence:
+        return partial(_records, *get_args(types[0]))
+    if issubclass(types[0], CodedEnum):
+        members, invalid = {member.value: member for member in types[0]}, types[0].received("invalid", INVALID)
+        return lambda found: members.get(found, invalid) if type(found) is str else invalid
+    about = field.about
+    needs_text = bool(about.pattern or (about.range and about.range[0]))  # a command would treat "" as an omitted key
+    return _amount if about.is_amount else partial(_scalar, frozenset(types), needs_text)
 
 
-def _check_spelling(number: int, keys: Iterable[str]) -> None:
-    """Raise InvalidLine for a misspelled key that must not be ignored, such as timeInForce or post-only."""
-    for key in keys:
-        known = _SPELLED.get(key.replace("_", "").replace("-", "").lower())
-        if known is not None:
-            raise InvalidLine(number, f'unknown key "{key}"; did you mean "{known}"?')
+def _records(kind: Any, found: Any) -> list[Any]:
+    if found is not None and type(found) is not list:
+        raise ValueError(f"expected a JSON array of objects with the keys of {kind.__name__}, not {found!r:.40}")
+    return [_record(kind, item) for item in found or ()]
 
 
-def _value(found: Any) -> Any:
-    """Return a value of JSON, or INVALID if a command can't contain it."""
-    if found is None or type(found) is bool:
-        return found
-    if type(found) is int:
-        return found if -INTEGER_LIMIT <= found < INTEGER_LIMIT else INVALID
-    return found if type(found) is str and _is_text(found) else INVALID
+def _amount(found: Any) -> Any:
+    """Accept an amount as a number or as digits."""
+    try:
+        return strict.whole_number(found) if type(found) is str else _scalar(frozenset({int}), False, found)
+    except ValueError:
+        return INVALID
 
 
-def _differ(one: Any, other: Any) -> bool:
-    return one is not None and other is not None and one != other
+def _scalar(types: frozenset[type], needs_text: bool, found: Any) -> Any:
+    """Return a value of JSON, or INVALID if it has none of the ``types``, or if a command can't contain it."""
+    if found is None:
+        return None
+    if type(found) not in types or (needs_text and found == ""):
+        return INVALID
+    if type(found) is str:
+        return found if found.isascii() or _is_text(found) else INVALID
+    return found if -INTEGER_LIMIT <= found < INTEGER_LIMIT else INVALID
 
 
 def _is_text(value: str) -> bool:
     """Return False for text with half a surrogate pair. JSON allows it, but it can't be encoded."""
-    return value.isascii() or not any("\ud800" <= character <= "\udfff" for character in value)
-
-
-def _code(enum: Any, name: Any) -> Any:
-    member = enum.__members__.get(name.upper()) if type(name) is str and name.islower() else None
-    return INVALID if member is None else member.code
+    return not any("\ud800" <= character <= "\udfff" for character in value)

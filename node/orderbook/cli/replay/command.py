@@ -19,7 +19,15 @@ from orderbook.book import DefinePair, Side
 from orderbook.cli.framework.connection import DEFAULT_NODES, EXIT_USAGE, Nodes, connect, exit_code_of, parse_nodes
 from orderbook.cli.framework.output import EXIT_OUTPUT_FAILED, STANDARD, OutputError, check_files, make_output_optional
 from orderbook.cli.match.command import Book, Events, Format, Instruments, SummaryAsJson
-from orderbook.cli.match.files import FORMAT_HELP, FileFormat, describe, open_writer, read_commands, read_pairs
+from orderbook.cli.match.files import (
+    FORMAT_HELP,
+    FileFormat,
+    check_commands,
+    describe,
+    open_writer,
+    read_commands,
+    read_pairs,
+)
 from orderbook.cli.match.lobster import Deviation, describe_deviations
 from orderbook.cli.match.matcher import InvalidLine
 from orderbook.cli.replay.batches import BatchLimits, divide
@@ -106,6 +114,7 @@ def _run_or_exit(options: Options, addresses: list[str]) -> Checkpoint:
     """Run the replay. If it fails or is interrupted, print the reason and exit."""
     path = options.checkpoint
     try:
+        check_commands(options.file, options.format)
         done = asyncio.run(_interruptible(options, addresses))
     except (InvalidLine, CheckpointError, ValueError, OSError) as error:
         typer.echo(f"Error: {describe(error, options.file)}", err=True)

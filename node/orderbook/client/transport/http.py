@@ -25,6 +25,7 @@ import aiohttp
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
 from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized, Unreachable, advice_for
+from orderbook.protocol.order_frames import MSGPACK_TYPE
 from orderbook.protocol.versions import VERSION_HEADER, unreadable, version_note
 from raftgroup.backoff import Backoff
 from raftgroup.lowlevel.client import MAX_KEY_BYTES, GroupError, OutcomeUnknown, Unavailable, is_key
@@ -114,6 +115,7 @@ class HttpConnection:
         """Send a request and return the JSON document of the answer.
 
         query: parameters of the URL. Those with the value None are left out.
+        body: a document for JSON, or bytes of msgpack.
         key: the idempotency key.
         address: send the request to this node only.
 
@@ -189,7 +191,7 @@ class HttpConnection:
                 request.method,
                 address + request.path,
                 params=request.parameters(),
-                json=request.body,
+                **request.content(),
                 **options,
                 timeout=aiohttp.ClientTimeout(total=request.timeout),
                 allow_redirects=False,
@@ -287,6 +289,12 @@ class _Request:
         for text in parameters.values():
             text.encode()
         return parameters
+
+    def content(self) -> dict[str, Any]:
+        """Return the argument of aiohttp for the body."""
+        if isinstance(self.body, bytes):
+            return {"data": aiohttp.BytesPayload(self.body, content_type=MSGPACK_TYPE)}
+        return {"json": self.body}
 
     @property
     def writes(self) -> bool:

@@ -1,4 +1,7 @@
-"""The backend of a client: a group. Commands travel in a session, reads over HTTP, and feeds over WebSockets."""
+"""The backend of a client: a group. Commands travel in a session, reads over HTTP, and feeds over WebSockets.
+
+A command with an idempotency key needs no session. It travels over HTTP, as the same bytes.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +16,7 @@ from typing import Any, NamedTuple
 import aiohttp
 
 from orderbook.book import Command, CommandResult, Fills, FinishedOrders, OpenOrders, Orders
+from orderbook.book.messages.codec import pack_batch_of_one
 from orderbook.client import routes
 from orderbook.client.backend import Consistency, Start
 from orderbook.client.credentials import ClientCredentials
@@ -93,7 +97,7 @@ class Remote:
 
     def submit(self, commands: Sequence[Command], key: str | None) -> Awaitable[list[CommandResult[int]]]:
         if key is not None:
-            return self._execute_with_key(routes.request_of_command(commands[0]), key)
+            return self._execute_with_key(pack_batch_of_one(commands[0]), key)
         return self.batches().submit(commands)
 
     def batches(self) -> Batches:
@@ -116,9 +120,9 @@ class Remote:
             await self._batches.settle()
 
     async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
-        (method, path, parameters, _), read = routes.request_of_query(query)
+        (path, parameters), read = routes.request_of_query(query)
         try:
-            answer = await self.connection.call(method, path, query={**(parameters or {}), "consistency": consistency})
+            answer = await self.connection.call("GET", path, query={**parameters, "consistency": consistency})
         except ApiRejected as error:
             if error.code not in _ABSENT or isinstance(query, OpenOrders):
                 raise
@@ -237,14 +241,8 @@ class Remote:
     def _longest_wait(self) -> float:
         return max(self.settings.timeout, self.settings.attempt_timeout)
 
-    async def _execute_with_key(self, request: routes.Request, key: str) -> list[CommandResult[int]]:
-        method, path, parameters, body = request
-        try:
-            answer = await self.connection.call(method, path, query=parameters, body=body, key=key)
-        except ApiRejected as error:
-            if not error.document.get("events"):
-                raise
-            answer = error.document  # the book has rejected the command
+    async def _execute_with_key(self, body: bytes, key: str) -> list[CommandResult[int]]:
+        answer = await self.connection.call("POST", "/v1/commands", body=body, key=key)
         with self._connection.reading(OutcomeUnknown):
             return [routes.result_of(answer)]
 

@@ -26,6 +26,7 @@ from pydantic import ValidationError
 from orderbook.book import OrderBook
 from orderbook.installation import program_version
 from orderbook.protocol.fields import NoParameters, Parameters
+from orderbook.protocol.order_frames import MSGPACK_TYPE
 from orderbook.protocol.versions import VERSION_HEADER
 from orderbook.server.api import openapi
 from orderbook.server.api.http.access import Access, OpenAccess, TokenAccess
@@ -295,6 +296,10 @@ def _is_json(request: web.Request) -> bool:
 
 def _body(route: Route, parse: Callable[[bytes], Any] | None, request: web.Request, data: bytes) -> Any:
     """Return the body as its model, or None if the route has no body. Raises ApiError."""
+    if route.takes_msgpack:
+        if request.content_type != MSGPACK_TYPE:
+            raise ApiError(415, "unsupported_media_type", f"expected Content-Type: {MSGPACK_TYPE}")
+        return data
     if parse is None:
         if data:
             raise invalid([("body", "this route accepts no body")])

@@ -5,7 +5,6 @@ from __future__ import annotations
 import inspect
 import json
 from collections.abc import Iterable, Mapping
-from enum import EnumType
 from itertools import filterfalse
 from typing import Any, get_args
 
@@ -16,6 +15,7 @@ from pydantic.json_schema import models_json_schema
 from orderbook.installation import program_version
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.protocol.fields import Parameters
+from orderbook.protocol.order_frames import MSGPACK_TYPE
 from orderbook.protocol.patterns import END
 from orderbook.protocol.responses import ErrorResponse, StreamErrorResponse
 from orderbook.server.api import meanings
@@ -35,7 +35,7 @@ _MEANINGS = {
     408: "The body did not arrive in time. Not executed.",
     409: "Not executed: the group is demoted, or its membership, leadership or archive conflicts. See `code`.",
     413: "The body is larger than 1 MiB.",
-    415: "The body is not declared as application/json.",
+    415: "The body is not declared with the media type of the route.",
     421: "Only the leader can do this. `leader` is its name.",
     422: "Rejected by the group. See `reason`.",
     429: "Too many requests of this principal are in progress at this node. Not executed; safe to retry after a pause.",
@@ -122,6 +122,8 @@ def _operation(route: Route) -> Document:
             "required": not route.body_optional,
             "content": {"application/json": {"schema": _input(route.body)}},
         }
+    elif route.takes_msgpack:
+        operation["requestBody"] = {"required": True, "content": {MSGPACK_TYPE: {}}}
     return operation
 
 
@@ -239,8 +241,9 @@ def _struct_schemas(models: Iterable[Any]) -> Document:
             schema |= struct.rules
             if (config := struct.__struct_config__).tag:
                 schema["properties"][config.tag_field] = {"type": "string", "const": config.tag}
-            for field in msgspec.structs.fields(struct):
-                if isinstance(field.type, EnumType):
-                    del schema["properties"][field.name]["$ref"]
-                    schema["properties"][field.name] |= {"type": "string", "enum": [*map(str, field.type)]}
+            for key in schema["properties"].values():
+                for part in (key, *key.get("anyOf", ())):
+                    if enum := schemas.get(part.get("$ref", "").rpartition("/")[2], {}).get("enum"):
+                        del part["$ref"]
+                        part |= {"type": "string", "enum": enum}
     return {name: schema for name, schema in schemas.items() if "properties" in schema}

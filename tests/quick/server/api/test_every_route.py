@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from orderbook.book import Attach, CancelOrder, Deliver
+from orderbook.book import Attach, CancelOrder, Deliver, encode_commands
 from orderbook.server.api.application import client_application
 from orderbook.server.api.routes.table import ROUTES
 from raftgroup.groups.member import GroupMember
@@ -89,6 +89,8 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
             await http.call(method, "/v1/client_order?id=x", body)
         await use_mailboxes(members.groups["spot"], http)
         await http.call("POST", "/v1/cancel_all_after", {"timeout_ms": 0})
+        encoded = {"data": encode_commands([CancelOrder(1)]), "headers": {"Content-Type": "application/msgpack"}}
+        await http.call("POST", "/v1/commands", **encoded)
         await http.call("POST", "/v1/suspend", {"trader": "bob"})
         await http.call("POST", "/v1/reinstate", {"trader": "bob"})
         await http.call("POST", "/v1/accounts/close", {"trader": "eve"})

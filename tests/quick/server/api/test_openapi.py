@@ -154,8 +154,8 @@ def test_all_events_match_their_description() -> None:
 
 def test_rules_about_several_keys_are_described() -> None:
     for model, good, bad in (
-        ("Amendment", [{"price": 5}, {"price": None, "quantity": 5}], [{}, {"price": None}, {"trader": "alice"}]),
-        ("PairLimits", [{"min_price": 5}], [{}, {"max_price": None}]),
+        ("AmendOrder", [{"price": 5}, {"price": None, "quantity": 5}], [{}, {"price": None}, {"trader": "alice"}]),
+        ("ChangePair", [{"min_price": 5}], [{}, {"max_price": None}]),
         ("Configuration", [{"limits": {}}, {"settings": {}, "limits": None}], [{}, {"settings": {}, "limits": {}}]),
         ("MemberIdentity", [{"name": "a", "id": 1}, {"name": "a", "id": "1"}], [{"name": "a", "id": 0}]),
     ):

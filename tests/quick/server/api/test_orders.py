@@ -137,7 +137,7 @@ async def test_amend_changes_the_price_the_total_or_both(http: CheckedClient) ->
     refused = await http.call("PATCH", "/v1/orders/2", {"quantity": 6}, 422)
     assert refused.error["reason"] == "unknown_order"
     refused = await http.call("PATCH", "/v1/orders/1", {}, 400)
-    assert "price, quantity or both" in refused.error["message"]
+    assert "at least one of price, quantity" in refused.error["message"]
 
 
 async def test_cancel_removes_all_or_a_part(http: CheckedClient) -> None:

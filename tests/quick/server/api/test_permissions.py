@@ -33,6 +33,7 @@ ROUTES = {
         POST orders, DELETE orders, PATCH orders/{id}, DELETE orders/{id}, PATCH client_order, DELETE client_order,
         POST oco_orders, POST cancel_all_after,
     """,
+    "trader wallet": "POST commands",  # it checks the role of each command
     "wallet": "POST deposits, POST withdrawals, POST withdrawals/settle, POST withdrawals/void, POST moves",
     "": """
         POST assets, POST pairs, PATCH pairs/{base}/{quote}, POST pairs/{base}/{quote}/halt,
@@ -68,7 +69,7 @@ COMMANDS: dict[str, list[book.Command]] = {
         book.EnableAccounts(),
         book.DefineAsset("BTC"),
         book.DefinePair(book.PairSpec("BTC/USD")),
-        book.ChangePair(PAIR, 5),
+        book.ChangePair(PAIR, max_quantity=5),
         book.HaltPair(PAIR),
         book.ResumePair(PAIR),
         book.Configure(5),
@@ -124,9 +125,8 @@ async def test_a_trader_reads_only_its_own_mailboxes(alone: Members) -> None:
 
 
 def test_each_command_has_a_row() -> None:
-    defined = (*vars(book.messages.commands).values(), *vars(book.messages.mailbox_commands).values())
-    classes = {one for one in defined if isinstance(one, type) and hasattr(one, "encoded")}
-    assert {type(command) for commands in COMMANDS.values() for command in commands} == classes - {book.Command}
+    declared = book.messages.commands.COMMANDS.values()
+    assert {type(command) for commands in COMMANDS.values() for command in commands} == set(declared)
 
 
 @pytest.mark.parametrize("role", ROLES)

@@ -108,6 +108,11 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
     body: B
     trace: dict[str, str] | None  # W3C Trace Context of the request
 
+    @property
+    def incarnation(self) -> str:
+        """The incarnation of the group, in hexadecimal."""
+        return self.group.identity.incarnation.hex()
+
     # --- reading ------------------------------------------------------------------------------------------------------
 
     async def ask(self, query: Any, parameters: ReadQuery) -> QueryResult:
@@ -135,15 +140,18 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
 
         Raises RequestRejected, Unavailable, OutcomeUnknown.
         """
-        body = self.group.machine.encode(commands)
-        entry_type, urgent = EntryType.PLAIN_COMMANDS, self.group.machine.is_urgent(body, len(commands))
+        return await self.run_encoded(self.group.machine.encode(commands), len(commands))
+
+    async def run_encoded(self, body: bytes, count: int) -> Outcomes:
+        """Execute a batch of ``count`` commands that is already encoded, like ``run``."""
+        entry_type, urgent = EntryType.PLAIN_COMMANDS, self.group.machine.is_urgent(body, count)
         if self.key is not None:
             entry_type = EntryType.KEYED_COMMANDS
             body = msgpack.packb([self.key, blake2b(body, digest_size=32).digest(), body])
-        result = await self.submit(entry_type, body, len(commands), urgent)
-        if len(commands) > FEW_COMMANDS:
+        result = await self.submit(entry_type, body, count, urgent)
+        if count > FEW_COMMANDS:
             await self.node.turns.turn(self.principal.name)
-        return self._outcomes(result, len(commands))
+        return self._outcomes(result, count)
 
     async def run_one(self, command: Any) -> Outcomes:
         """Execute a command, and raise ApiError if the book rejects it."""
@@ -244,6 +252,7 @@ class Route:
     """A route, with all that the application and /openapi.json need.
 
     ``responses`` are the models of successful responses by status. ``body`` is a type for ``json_input``.
+    A route that ``takes_msgpack`` has no such type, and its handler gets the bytes of the body.
     ``executes`` means that the request enters the log, and ``keyed`` that it accepts an Idempotency-Key.
     ``missing`` describes the status 404 if the route can return it. ``errors`` are further statuses.
     ``roles`` is a set from ``permissions``.
@@ -259,6 +268,7 @@ class Route:
     query_model: type[Parameters] = NoParameters
     body: Any = None
     body_optional: bool = False
+    takes_msgpack: bool = False
     executes: bool = False
     keyed: bool = False
     missing: str = ""
@@ -268,7 +278,7 @@ class Route:
     def statuses(self) -> tuple[int, ...]:
         """Return all statuses of the route."""
         statuses = {*self.responses, *self.errors, 400, 401, 403, 429, 500, 503}
-        if self.body is not None:
+        if self.body is not None or self.takes_msgpack:
             statuses |= {408, 413, 415}
         if self.executes:
             statuses |= {409, 422, 504}

@@ -1,7 +1,8 @@
 """Decode the JSON of clients strictly, and explain what is wrong with it.
 
-Orders are structs of msgspec, which decodes and checks them in one step, for HTTP and the order stream alike. The other
-bodies are rare, and are models of pydantic. Both accept no unknown or repeated key, and no float or text as an integer.
+Commands are structs of msgspec (``command_bodies``), which decodes and checks them in one step, for HTTP and the order
+stream alike. The few bodies that change the group itself, such as its members, are models of pydantic. Both accept no
+unknown or repeated key, and no float or text as an integer.
 
 msgspec reports only the first problem, and not what is allowed. After it has rejected a document, ``_problems``
 therefore checks each part against its own type. That takes ten times as long, so large documents get msgspec's message.
@@ -155,17 +156,16 @@ def _choices(model: Any) -> list[Any]:
     return [model]
 
 
-def _allowed(kind: inspect.Type, description: str = "") -> str:
+def _allowed(kind: inspect.Type, unit: str | None = None) -> str:
     """Describe the values of a type."""
     match kind:
         case inspect.Metadata():
-            return _allowed(kind.type, (kind.extra_json_schema or {}).get("description", ""))
+            return _allowed(kind.type, (kind.extra or {}).get("unit"))
         case inspect.UnionType():
-            members = (_allowed(each, description) for each in kind.types if not isinstance(each, inspect.NoneType))
+            members = (_allowed(each) for each in kind.types if not isinstance(each, inspect.NoneType))
             return ", or ".join(dict.fromkeys(members))
         case inspect.IntType():
-            meaning = description.partition(";")[0]
-            return f"a whole number from {kind.ge} to {kind.le}" + (f" ({meaning})" if meaning else "")
+            return f"a whole number from {kind.ge} to {kind.le}" + (f" ({unit})" if unit else "")
         case inspect.StrType(pattern=None):
             return f"a text of {kind.min_length} to {kind.max_length} characters"
         case inspect.StrType(pattern=str(pattern)):

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
+from orderbook.book.messages import commands
 from orderbook.protocol.tokens import ROLE_NAMES
 from orderbook.server.api.http.access import Access
 from raftgroup.roles import Role
 
-ADMINS = frozenset({Role.ADMIN})
+ADMINS, TRADERS, WALLETS = commands.ADMINS, commands.TRADERS, commands.WALLETS
 AUDITORS = ADMINS | {Role.AUDITOR}
-TRADERS = ADMINS | {Role.WRITER}
-WALLETS = ADMINS | {Role.SERVICE}
 ACCOUNT_READERS = AUDITORS | TRADERS  # ``Call.trader`` confines a trader to its own account
 MARKET_READERS = ACCOUNT_READERS | {Role.OBSERVER}
 EVERYONE = frozenset(Role)

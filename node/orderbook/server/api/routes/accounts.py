@@ -1,4 +1,4 @@
-"""Handlers for accounts: assets, balances, transfers, and the check of their invariants. See docs/venue/money.md."""
+"""Handlers that read assets, balances and transfers, and check their invariants. See docs/venue/money.md."""
 
 from __future__ import annotations
 
@@ -6,34 +6,22 @@ import asyncio
 from contextlib import suppress
 from typing import Annotated, Any
 
-from pydantic import BeforeValidator, Field, StringConstraints
+from pydantic import BeforeValidator, Field
 
 from orderbook.book import (
     Assets,
     Balances,
     BrokenInvariants,
-    Command,
-    DefineAsset,
-    Deposit,
-    EventKind,
     FindTransfer,
     Limits,
-    Move,
-    Movement,
-    RequestWithdrawal,
-    SettleWithdrawal,
-    VoidWithdrawal,
     Withdrawals,
 )
-from orderbook.book.messages.codec import pack_command
-from orderbook.book.messages.constants import DEFAULT_DECIMALS, MAX_EXPIRY, MAX_MOVEMENTS, MAX_TRANSFER_REASON
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, ReadQuery, TraderQuery
 from orderbook.protocol.payable import is_payable, transfer_document, withdrawal_document
 from orderbook.protocol.strict import whole_number
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, document_of, read_at
-from orderbook.server.api.http.errors import ApiError, invalid
-from orderbook.server.api.routes.orders import create, executed
+from orderbook.server.api.http.errors import ApiError
 from raftgroup.asyncio_runtime import ForkedJobFailed
 from raftgroup.lowlevel.client import Unavailable
 from raftgroup.lowlevel.member import GroupMember, QueryResult
@@ -41,60 +29,6 @@ from raftgroup.roles import Role
 from raftgroup.runtime import run_forked
 
 MAX_WAIT_MS = 10_000
-
-_Reason = Annotated[str, StringConstraints(max_length=MAX_TRANSFER_REASON), Field(description="the trader can read it")]
-_Time = Annotated[
-    int, Field(ge=1, le=MAX_EXPIRY, description="of the payment, in milliseconds since 1970; the same in every repeat")
-]
-
-
-class NewAsset(f.Document):
-    """An asset. Its `decimals` can't be changed, and a new pair defines its unknown assets with the default."""
-
-    asset: f.Asset
-    decimals: f.Decimals = DEFAULT_DECIMALS
-    small_supply: Annotated[
-        bool, Field(description="confirms 10 or more decimals, with which the supply stays below a billion")
-    ] = False
-
-
-class NewTransfer(f.Document):
-    """A deposit, or a request for a withdrawal. A repeat changes nothing, and gets status 200."""
-
-    reference: f.Reference
-    time_ms: _Time
-    trader: f.Name
-    asset: f.Asset
-    amount: f.Amount
-    reason: _Reason = ""
-
-    def command(self, kind: type[Deposit | RequestWithdrawal]) -> Command:
-        return kind(self.reference, self.time_ms, self.trader, self.asset, int(self.amount), self.reason)
-
-
-class Decision(f.Document):
-    """The decision on a request for a withdrawal. A repeat changes nothing, and gets status 200."""
-
-    reference: f.Reference
-    reason: _Reason = ""
-
-
-class NewMovement(f.Document):
-    """An amount that moves from one account to another."""
-
-    from_trader: f.Name
-    to_trader: f.Name
-    asset: f.Asset
-    amount: f.Amount
-
-
-class NewMove(f.Document):
-    """Movements between free balances: in order, all or none. A repeat changes nothing, and gets status 200."""
-
-    reference: f.Reference
-    time_ms: _Time
-    movements: Annotated[list[NewMovement], Field(min_length=1, max_length=MAX_MOVEMENTS)]
-    reason: Annotated[_Reason, StringConstraints(min_length=1)]
 
 
 class WithdrawalsQuery(ReadQuery):
@@ -116,44 +50,13 @@ class TransferQuery(ReadQuery):
     ] = 0
 
 
-async def define_asset(call: Call[NoParameters, NoParameters, NewAsset]) -> Response:
-    return await create(call, DefineAsset(**call.body.model_dump()))
-
-
-async def deposit(call: Call[NoParameters, NoParameters, NewTransfer]) -> Response:
-    return await _transfer(call, call.body.command(Deposit))
-
-
-async def request_withdrawal(call: Call[NoParameters, NoParameters, NewTransfer]) -> Response:
-    return await _transfer(call, call.body.command(RequestWithdrawal))
-
-
-async def settle_withdrawal(call: Call[NoParameters, NoParameters, Decision]) -> Response:
-    return await _transfer(call, SettleWithdrawal(call.body.reference, call.body.reason))
-
-
-async def void_withdrawal(call: Call[NoParameters, NoParameters, Decision]) -> Response:
-    return await _transfer(call, VoidWithdrawal(call.body.reference, call.body.reason))
-
-
-async def move(call: Call[NoParameters, NoParameters, NewMove]) -> Response:
-    body = call.body
-    movements = [Movement(each.from_trader, each.to_trader, each.asset, int(each.amount)) for each in body.movements]
-    command = Move(body.reference, body.time_ms, movements, body.reason)
-    try:
-        pack_command(command.encoded())
-    except ValueError as error:
-        raise invalid([("body.movements", str(error))]) from error
-    return await _transfer(call, command)
-
-
 async def list_withdrawals(call: Call[NoParameters, WithdrawalsQuery, None]) -> Response:
     wanted = call.query
     trader = call.trader(wanted.trader) if call.principal.role is Role.WRITER else wanted.trader or ""
     index, _, ordinal = (wanted.after or "0,0").partition(",")
     found, read_index = await ask_accounts(call, Withdrawals(trader, wanted.limit + 1, (int(index), int(ordinal))))
     rows = [withdrawal_document(each, call.group.safe_index) for each in found[: wanted.limit]]
-    return read_at(read_index, incarnation=_incarnation(call), withdrawals=rows, more=len(found) > wanted.limit)
+    return read_at(read_index, incarnation=call.incarnation, withdrawals=rows, more=len(found) > wanted.limit)
 
 
 async def get_transfer(call: Call[NoParameters, TransferQuery, None]) -> Response:
@@ -163,7 +66,7 @@ async def get_transfer(call: Call[NoParameters, TransferQuery, None]) -> Respons
     if call.query.wait_ms and request and not request.frozen and not is_payable(request, group.safe_index):
         await _wait_until_payable(group, request.sequence[0], call.query.wait_ms / 1000)
         found, index = await ask_accounts(call, query)
-    return read_at(index, incarnation=_incarnation(call), transfer=transfer_document(found, group.safe_index))
+    return read_at(index, incarnation=call.incarnation, transfer=transfer_document(found, group.safe_index))
 
 
 async def list_assets(call: Call[NoParameters, ReadQuery, None]) -> Response:
@@ -199,27 +102,12 @@ async def check_invariants(call: Call[NoParameters, ReadQuery, None]) -> Respons
     return read_at(index, violations=violations)
 
 
-async def _transfer(call: Call[Any, Any, Any], command: Command) -> Response:
-    """Execute a transfer. The status is 201, or 200 for a repeat."""
-    try:
-        outcomes = await call.run_one(command)
-    except ApiError as rejection:
-        rejection.more["incarnation"] = _incarnation(call)
-        raise
-    status = 200 if outcomes.find(EventKind.TRANSFER_REPEATED) else 201
-    return Response(executed(outcomes, incarnation=_incarnation(call)), status, outcomes.headers)
-
-
 async def _wait_until_payable(group: GroupMember, index: int, seconds: float) -> None:
     """Wait for the conditions of ``is_payable``, or until the time has passed."""
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await group.until_safe(index, seconds)
             await group.until(lambda: not group.machine.query(Limits()).awaits_resume, None, "a resume")
-
-
-def _incarnation(call: Call[Any, Any, Any]) -> str:
-    return call.group.identity.incarnation.hex()
 
 
 async def ask_accounts(call: Call[Any, Any, Any], query: Any) -> QueryResult:

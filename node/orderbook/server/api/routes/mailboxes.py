@@ -1,4 +1,4 @@
-"""The routes that read, list and drop mailboxes. Their other commands need a session, and so the order stream."""
+"""The routes that read and list mailboxes. Most of their commands need a session, and so the order stream."""
 
 from __future__ import annotations
 
@@ -7,15 +7,14 @@ from typing import Annotated, Any
 from msgspec import Raw
 from pydantic import Field, StringConstraints
 
-from orderbook.book import DropMailbox, Mailboxes, MailboxPage, OrderStatus
+from orderbook.book import Mailboxes, MailboxPage, OrderStatus
 from orderbook.book.messages.mailbox_items import PackedItems, unpack_item
 from orderbook.book.reads.event_json import event_json
 from orderbook.protocol import fields as f
 from orderbook.protocol import patterns, responses
 from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route, document_of, read_at
 from orderbook.server.api.http.errors import ApiError
-from orderbook.server.api.http.permissions import ACCOUNT_READERS, ADMINS
-from orderbook.server.api.routes.orders import execute
+from orderbook.server.api.http.permissions import ACCOUNT_READERS
 
 _Name = Annotated[str, StringConstraints(pattern=patterns.CLIENT_ORDER_ID), Field(description="name of the mailbox")]
 _First = Annotated[int, Field(description="number of the oldest item that is kept")]
@@ -29,13 +28,6 @@ class ItemsQuery(f.TraderQuery):
 
 class MailboxesQuery(f.ReadQuery):
     trader: Annotated[f.Name | None, Field(description="by default all; a trader gets only its own")] = None
-
-
-class UnusedMailbox(f.Document):
-    """A mailbox without an owner. Its numbers and items are lost."""
-
-    trader: f.Name
-    name: _Name
 
 
 class Mailbox(f.Document):
@@ -111,10 +103,6 @@ async def list_mailboxes(call: Call[f.NoParameters, MailboxesQuery, None]) -> Re
     return read_at(index, mailboxes=[*map(document_of, found)])
 
 
-async def drop_mailbox(call: Call[f.NoParameters, f.NoParameters, UnusedMailbox]) -> Response:
-    return await execute(call, DropMailbox(call.body.name, call.body.trader))
-
-
 MAILBOX_ROUTES = (
     Route(
         "GET",
@@ -134,16 +122,5 @@ MAILBOX_ROUTES = (
         roles=ACCOUNT_READERS,
         query_model=ItemsQuery,
         missing="The trader has no mailbox with this name.",
-    ),
-    Route(
-        "POST",
-        "/v1/mailboxes/drop",
-        "Remove a mailbox that has no owner",
-        drop_mailbox,
-        {200: responses.Executed},
-        roles=ADMINS,
-        body=UnusedMailbox,
-        keyed=True,
-        executes=True,
     ),
 )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal, cast
+from typing import Annotated, Any, Literal
 
 from msgspec import Meta
 from pydantic import Field
@@ -10,24 +10,17 @@ from pydantic import Field
 from orderbook.book import (
     AmendOrder,
     CancelAll,
-    CancelAllAfter,
     CancelOrder,
-    Command,
     EventKind,
     FindOrder,
     FinishedOrders,
     Order,
     Orders,
     OrderState,
-    OrderType,
     PlaceOco,
-    SelfTrade,
-    Side,
-    TimeInForce,
     to_json,
 )
-from orderbook.book.messages.commands import Row, order_row
-from orderbook.book.messages.constants import BASIS_POINTS, MAX_INTEGER, MAX_TIMEOUT_MS
+from orderbook.book.messages.constants import MAX_INTEGER
 from orderbook.protocol import fields as f
 from orderbook.protocol.fields import NoParameters, TraderQuery
 from orderbook.server.api.http.calls import (
@@ -39,105 +32,18 @@ from orderbook.server.api.http.calls import (
     read_at,
     rejection_of,
 )
+from orderbook.server.api.http.command_bodies import body_of
 from orderbook.server.api.http.errors import ApiError
-from orderbook.server.api.http.json_input import Input, InvalidKey
+from orderbook.server.api.routes.commands import executed
 
 MAX_ORDERS = 4096
 _ORDERS_A_TURN = 1000
 
 
-class NewOrder(Input):
-    """An order to place. A market order has no `price`. Only admins can place orders for another `trader`.
-
-    One of `trigger_price`, `trailing_ticks` and `trailing_bps` makes it a stop, which waits for a trade at its trigger.
-    """
-
-    rules = f.one_of("quantity", "funds")
-
-    pair: f.PairName
-    side: Side
-    id: f.ChosenId | None = None
-    price: f.Price | None = None
-    funds: Annotated[f.Amount | None, Meta(description="most that a market order trades; replaces `quantity`")] = None
-    quantity: f.Quantity | None = None
-    trader: f.Name | None = None
-    type: OrderType = OrderType.LIMIT
-    time_in_force: TimeInForce = TimeInForce.GTC
-    expires: Annotated[f.Expiry | None, Meta(description="required with `gtd`, not allowed otherwise")] = None
-    post_only: bool = False
-    self_trade: SelfTrade = SelfTrade.ALLOW
-    client_order_id: f.ClientOrderId | None = None
-    display: Annotated[f.Quantity | None, Meta(description="the displayed part of an iceberg")] = None
-    worst_price: Annotated[f.Price | None, Meta(description="a market order doesn't trade beyond it")] = None
-    trigger_price: Annotated[f.Price | None, Meta(description="bids trigger at or above it, asks at or below")] = None
-    take_profit: Annotated[bool, Meta(description="reverses `trigger_price` and `activation_price`")] = False
-    trailing_ticks: Annotated[f.Price | None, Meta(description="distance of the trigger from the best trade")] = None
-    trailing_bps: Annotated[int, Meta(ge=1, le=BASIS_POINTS - 1, description="the same in basis points")] | None = None
-    activation_price: Annotated[f.Price | None, Meta(description="starts the trailing, like a trigger price")] = None
-    reuses_id_of: Annotated[int, Meta(ge=1, le=MAX_INTEGER, description="a finished order")] | None = None
-    revision: f.Revision = 0
-
-    def __post_init__(self) -> None:
-        if (self.quantity is None) == (self.funds is None):
-            raise InvalidKey("quantity", "either quantity or funds is required")
-        if self.quantity is None:
-            self.quantity = 0
-
-    def encoded(self) -> Row:
-        # It has the attributes of an Order, and commands accept amounts as digits. Creating one would triple the time.
-        return order_row(self)  # type: ignore[arg-type]
-
-
-NewOrders = Annotated[list[NewOrder], Meta(min_length=1, max_length=MAX_ORDERS)]
-
-
-class NewOco(Input):
-    """A limit order and a stop of the same side and quantity. The first fill or trigger of one cancels the other."""
-
-    order: NewOrder
-    trigger_price: f.Price
-    stop_limit_price: Annotated[f.Price | None, Meta(description="without it, the stop is a market order")] = None
-    stop_worst_price: f.Price | None = None
-    stop_id: f.ChosenId | None = None
-    stop_client_order_id: f.ClientOrderId | None = None
-    client_list_id: Annotated[f.ClientOrderId | None, Meta(description="a client order id of both orders")] = None
-
-    def encoded(self) -> Row:
-        prices = (self.trigger_price, self.stop_limit_price, self.stop_worst_price)
-        names = (self.stop_client_order_id or "", self.client_list_id or "")
-        return PlaceOco(cast("Order", self.order), *prices, self.stop_id, *names).encoded()
-
-
-class CancelTimer(Input):
-    """Cancels all orders of the trader after `timeout_ms`. Each request replaces the timer, and 0 stops it."""
-
-    timeout_ms: Annotated[int, Meta(ge=0, le=MAX_TIMEOUT_MS)]
-    trader: f.Name | None = None
-
-    def encoded(self) -> Row:
-        return CancelAllAfter(self.timeout_ms, self.trader or "").encoded()
-
-
-class Amendment(Input):
-    """A change of an order. `quantity` is the new total, including what is already filled."""
-
-    rules = f.some_of("price", "quantity")
-
-    price: f.Price | None = None
-    quantity: f.Quantity | None = None
-    trader: f.Name | None = None
-    only_reduce: bool = False
-    client_order_id: Annotated[f.ClientOrderId | None, Meta(description="replaces that of the order")] = None
-    pair: Annotated[f.PairName | None, Meta(description="reject it unless the order has this pair and revision")] = None
-    revision: f.Revision = 0
-
-    def __post_init__(self) -> None:
-        if self.price is None and self.quantity is None:
-            raise ValueError("expected price, quantity or both")
-
-    def command(self, id: int | str) -> AmendOrder:
-        names = (self.client_order_id or "", self.pair or "", self.revision)
-        return AmendOrder(id, self.price, self.quantity, self.trader or "", self.only_reduce, *names)
+NewOrder: Any = body_of(Order)
+NewOrders: Any = Annotated[list[NewOrder], Meta(min_length=1, max_length=MAX_ORDERS)]
+NewOco: Any = body_of(PlaceOco)
+Amendment: Any = body_of(AmendOrder, "id")
 
 
 class OrderPath(f.Parameters):
@@ -199,10 +105,6 @@ async def place_oco(call: Call[NoParameters, NoParameters, NewOco]) -> Response:
     return Response(executed(outcomes, order_id=limit, stop_order_id=stop), 201, outcomes.headers)
 
 
-async def cancel_all_after(call: Call[NoParameters, NoParameters, CancelTimer]) -> Response:
-    return await execute(call, call.body)
-
-
 async def cancel_all(call: Call[NoParameters, CancelAllOf, None]) -> Response:
     outcomes = await call.run_one(CancelAll(call.query.trader or "", call.query.pair))
     done = outcomes.find(EventKind.CANCELLED_ALL)
@@ -240,11 +142,11 @@ async def get_client_order(call: Call[NoParameters, ClientOrderQuery, None]) -> 
 
 
 async def amend_order(call: Call[OrderPath, NoParameters, Amendment]) -> Response:
-    return await _change(call, call.body.command(call.path.id))
+    return await _change(call, call.body.command(id=call.path.id))
 
 
 async def amend_client_order(call: Call[NoParameters, ClientOrder, Amendment]) -> Response:
-    return await _change(call, call.body.command(call.query.id))
+    return await _change(call, call.body.command(id=call.query.id))
 
 
 async def cancel_order(call: Call[OrderPath, CancelOf, None]) -> Response:
@@ -271,25 +173,6 @@ async def _change(call: Call[Any, Any, Any], command: AmendOrder | CancelOrder) 
     outcomes = await call.run_one(command)
     first, _ = outcomes.by_command[0][0]
     return Response(executed(outcomes, order_id=first[2]), headers=outcomes.headers)
-
-
-async def execute(call: Call[Any, Any, Any], command: Command) -> Response:
-    """Execute a command, and return its events."""
-    outcomes = await call.run_one(command)
-    return Response(executed(outcomes), headers=outcomes.headers)
-
-
-async def create(call: Call[Any, Any, Any], command: Command) -> Response:
-    """Execute a command whose event has ``is_new``. The status is 201, or 200 for a repeat."""
-    outcomes = await call.run_one(command)
-    first, _ = outcomes.by_command[0][0]
-    return Response(executed(outcomes), 201 if to_json(first)["is_new"] else 200, outcomes.headers)
-
-
-def executed(outcomes: Outcomes, **more: Any) -> dict[str, Any]:
-    """Return the response to a command that was executed."""
-    events = outcomes.documents()
-    return {"index": outcomes.index, **more, "events": events, "events_omitted": outcomes.omitted}
 
 
 def _result(outcomes: Outcomes, number: int) -> dict[str, Any]:

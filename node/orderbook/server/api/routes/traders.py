@@ -1,4 +1,4 @@
-"""The routes that open and close accounts, and list the whole venue. ``book.reads.lists`` explains the pages."""
+"""The routes that find an account, and list the whole venue. ``book.reads.lists`` explains the pages."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, StringConstraints
 
-from orderbook.book import Assets, CloseAccount, HasAccount, OpenAccount, OpenOrders, Traders
+from orderbook.book import Assets, HasAccount, OpenOrders, Traders
 from orderbook.book.messages.constants import MAX_TRADER
 from orderbook.book.messages.queries import MAX_PAGE, ORDER_CURSOR, TraderView
 from orderbook.protocol import fields as f
@@ -14,9 +14,8 @@ from orderbook.protocol import responses
 from orderbook.protocol.strict import whole_number
 from orderbook.server.api.http.calls import Call, Response, Route, document_of, read_at
 from orderbook.server.api.http.errors import ApiError
-from orderbook.server.api.http.permissions import ACCOUNT_READERS, ADMINS, AUDITORS, WALLETS
+from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, WALLETS
 from orderbook.server.api.routes.accounts import ask_accounts
-from orderbook.server.api.routes.orders import create, execute
 from raftgroup.lowlevel.member import Consistency, QueryResult
 from raftgroup.roles import Role
 
@@ -25,12 +24,6 @@ _Next = Annotated[
     str | None,
     Field(description="`after` for the next page, at any node; null at the end. A short or empty page is not the end"),
 ]
-
-
-class Account(f.Document):
-    """The account of a trader. A repeat changes nothing, and its event has `is_new` false."""
-
-    trader: f.Name
 
 
 class AccountResponse(f.Document):
@@ -85,14 +78,6 @@ class OpenOrdersResponse(f.Document):
     next: _Next
 
 
-async def open_account(call: Call[f.NoParameters, f.NoParameters, Account]) -> Response:
-    return await create(call, OpenAccount(call.body.trader))
-
-
-async def close_account(call: Call[f.NoParameters, f.NoParameters, Account]) -> Response:
-    return await execute(call, CloseAccount(call.body.trader))
-
-
 async def get_account(call: Call[f.NoParameters, f.TraderQuery, None]) -> Response:
     named = call.query.trader
     trader = named if named and call.principal.role is Role.SERVICE else call.trader(named)
@@ -131,28 +116,6 @@ async def _ask(call: Call[Any, Any, Any], query: Traders | OpenOrders) -> QueryR
 
 
 TRADER_ROUTES = (
-    Route(
-        "POST",
-        "/v1/accounts",
-        "Open an empty account",
-        open_account,
-        {200: responses.Executed, 201: responses.Executed},
-        roles=ADMINS,
-        body=Account,
-        keyed=True,
-        executes=True,
-    ),
-    Route(
-        "POST",
-        "/v1/accounts/close",
-        "Close an account that has no balance and no open order",
-        close_account,
-        {200: responses.Executed},
-        roles=ADMINS,
-        body=Account,
-        keyed=True,
-        executes=True,
-    ),
     Route(
         "GET",
         "/v1/account",

@@ -7,72 +7,29 @@ An invalid message closes the connection, with a reason that names the field and
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal, Union
 
 import msgspec
 from msgspec import Meta
 from pydantic import Field
 
-from orderbook.book import CancelAll, CancelOrder
 from orderbook.book.messages.codec import encode_commands
-from orderbook.book.messages.commands import Row
+from orderbook.book.messages.commands import COMMANDS, TRADERS
 from orderbook.book.reads.event_json import results_json
 from orderbook.protocol import fields as f
 from orderbook.protocol import order_frames as frames
-from orderbook.protocol.patterns import CLIENT_ORDER_ID, END
 from orderbook.protocol.responses import Event
+from orderbook.server.api.http.command_bodies import message_of
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.json_input import Input, parser
-from orderbook.server.api.routes.orders import MAX_ORDERS, Amendment, CancelTimer, NewOco, NewOrder
+from orderbook.server.api.routes.orders import MAX_ORDERS
 from orderbook.server.orders.entry import Encoding
 from raftgroup.lowlevel.client import Outcome
 from raftgroup.state_machine import RawEvent
 
-Number = Annotated[int, *f.checked(ge=0, le=(1 << 63) - 1)]
-_OrderId = Annotated[int, Meta(ge=1, le=(1 << 63) - 1)] | Annotated[str, Meta(pattern=CLIENT_ORDER_ID + END)]
-
-
-class Place(NewOrder, tag_field="op", tag="place"):
-    """Place an order. Only admins can place orders for another `trader`."""
-
-
-class Cancel(Input, tag_field="op", tag="cancel"):
-    """Cancel `quantity` lots of an order, by default all of it. Only admins can set `trader`."""
-
-    id: _OrderId
-    quantity: f.Quantity | None = None
-    trader: f.Name | None = None
-    unless_filled: bool = False
-
-    def encoded(self) -> Row:
-        return CancelOrder(self.id, self.quantity, self.trader or "", self.unless_filled).encoded()
-
-
-class Amend(Amendment, tag_field="op", tag="amend", kw_only=True):
-    """Change the price or the total quantity of an order, or both."""
-
-    id: _OrderId
-
-    def encoded(self) -> Row:
-        return self.command(self.id).encoded()
-
-
-class CancelAllOrders(Input, tag_field="op", tag="cancel_all"):
-    """Cancel all orders of the trader, optionally only in one pair."""
-
-    trader: f.Name | None = None
-    pair: f.PairName | None = None
-
-    def encoded(self) -> Row:
-        return CancelAll(self.trader or "", self.pair).encoded()
-
-
-class Oco(NewOco, tag_field="op", tag="oco"):
-    """Place a limit order and a stop, of which one cancels the other."""
-
-
-class CancelAllLater(CancelTimer, tag_field="op", tag="cancel_all_after"):
-    """Cancel all orders of the trader after `timeout_ms`. Each command replaces the timer, and 0 stops it."""
+Number = Annotated[int, Field(ge=0, le=(1 << 63) - 1), Meta(ge=0, le=(1 << 63) - 1)]
+_OF_TRADERS = [kind for kind in COMMANDS.values() if kind.declaration.roles == TRADERS]
+_Command: Any = Union[tuple(message_of(kind) for kind in _OF_TRADERS if not kind.declaration.needs_session)]  # noqa: UP007
 
 
 class OpenSession(Input, tag="open"):
@@ -97,9 +54,7 @@ class Batch(Input, tag="batch", kw_only=True):
     session: Number
     first: Number
     acked: Number = 0
-    commands: Annotated[
-        list[Place | Cancel | Amend | CancelAllOrders | Oco | CancelAllLater], Meta(min_length=1, max_length=MAX_ORDERS)
-    ]
+    commands: Annotated[list[_Command], Meta(min_length=1, max_length=MAX_ORDERS)]
 
     def frame(self) -> frames.Batch:
         body = encode_commands(self.commands)  # without keys, it is within MAX_BODY_BYTES
