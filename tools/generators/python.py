@@ -11,10 +11,12 @@ import inspect
 import re
 import textwrap
 from collections.abc import Iterator
+from dataclasses import fields, is_dataclass
 from functools import cache
 from importlib import import_module
 from typing import Any
 
+from orderbook.book.messages.field_types import choices, fields_of
 from tools.generators import ROOT
 from tools.generators.markdown import anchor, page, prose
 
@@ -25,6 +27,7 @@ _INTERNAL = re.compile(
     r"|(Producer|Consumer)\.(fail|receive|(add|remove|on)_\w+)|Discovery\.(?!add$|sync_with$)\w+|Role\.reads_everything"
     r"|ClientCredentials\.(?!__init__)\w+|OrderBook\.(?!__init__|query)\w+"
 )
+_ORDER_STATE = "orderbook.book.messages.order_state"  # a client converts its numbers, so their units don't apply
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -109,6 +112,8 @@ def _class(value: type, shown: dict[ast.AST, str]) -> Iterator[str]:
         for name, (module, node, _) in members.items()
         if name == "__init__" or not isinstance(node, _Function)
     ]
+    if is_dataclass(value) and value.__module__.startswith(("orderbook.book.messages.commands", _ORDER_STATE)):
+        declarations = list(_declared_fields(value, members))
     if value.__name__ == "ApplyContext":  # its constructor only declares the attributes
         body = members["__init__"][1].body
         declarations = [_lines(value.__module__, body[0].lineno, body[-1].end_lineno).replace("self.", "")]
@@ -125,6 +130,23 @@ def _class(value: type, shown: dict[ast.AST, str]) -> Iterator[str]:
             shown[node] = f"{value.__name__}.{name}"
             yield f"### {shown[node]}"
             yield from _function(module, node, is_blocking=is_blocking)
+
+
+def _declared_fields(value: Any, members: dict[str, tuple[str, Any, bool]]) -> Iterator[str]:
+    """Yield the fields in the order of the constructor. The description in a field's type becomes its comment."""
+    by_keyword = [field.name for field in fields(value) if field.kw_only]
+    for field in fields_of(value):
+        if field.name in by_keyword[:1]:
+            yield "_: KW_ONLY"
+        node = members[field.name][1]
+        default = f" = {ast.unparse(node.value)}" if node.value else ""
+        kinds = (kind for kind, _ in choices(field.hint))
+        hint = " | ".join(re.sub(r"(\w+\.)+", "", inspect.formatannotation(kind)) for kind in kinds)
+        hint = hint.replace("NoneType", "None")
+        if "Number" in ast.unparse(node.annotation) and value.__module__ == _ORDER_STATE:
+            hint = hint.replace("int", "Number")
+        comment = field.about.description if value.__module__ == _ORDER_STATE else field.about.text
+        yield f"{field.name}: {hint}{default}" + (f"  # {comment}" if comment else "")
 
 
 def _signature(module: str, node: _Function) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from decimal import MIN_EMIN, Context, Decimal
 from functools import cache
 from numbers import Integral
@@ -11,6 +11,7 @@ from typing import Any
 
 from orderbook.book import PairDefined, Side
 from orderbook.book.messages.constants import MAX_AMOUNT, MAX_INTEGER
+from orderbook.book.messages.field_types import Unit, fields_of
 from orderbook.book.messages.queries import PairView
 from orderbook.protocol import strict
 
@@ -188,19 +189,11 @@ def steps_of(pair: str, tick: Amount, lot: Amount) -> tuple[Step, Step]:
     return Step(decimal_of(tick, "tick"), f"the tick of {pair}"), Step(decimal_of(lot, "lot"), f"the lot of {pair}")
 
 
-# The unit of each field that the records of the book declare as ``Number``
-_UNITS = {
-    **dict.fromkeys(("price", "old_price", "last_price", "worst_price", "trigger_price", "activation_price"), "tick"),
-    **dict.fromkeys(("min_price", "reference_price"), "tick"),
-    **dict.fromkeys(("max_price", "max_quantity"), "highest"),
-    **dict.fromkeys(("quantity", "old_quantity", "last_quantity", "display", "filled"), "lot"),
-    **dict.fromkeys(("open", "old_open", "bid_open", "ask_open", "resting", "min_quantity"), "lot"),
-    **dict.fromkeys(("value", "max_value", "min_value", "funds", "ask_fee"), "quote_unit"),
-    "bid_fee": "base_unit",
-    **dict.fromkeys(("fee", "last_fee"), "received"),
-    **dict.fromkeys(("amount", "free", "held"), "asset"),
-    "average_price": "average",
-}
+# The attribute of ``Pair`` that has the step of each unit. ``Listing.convert`` treats the last three itself.
+_STEPS = {
+    Unit.TICKS: "tick", Unit.LOTS: "lot", Unit.BASE_UNITS: "base_unit", Unit.QUOTE_UNITS: "quote_unit",
+    Unit.ASSET_UNITS: "asset", Unit.RECEIVED_UNITS: "received", Unit.MEAN_TICKS: "average",
+}  # fmt: skip
 
 
 class Listing:
@@ -232,13 +225,13 @@ class Listing:
         if hasattr(record, "asset"):
             if record.asset not in self.assets:
                 return False
-            for name, _ in units:
+            for name, _, _ in units:
                 setattr(record, name, self.assets[record.asset].times(getattr(record, name)))
             return True
         pair = self.pairs.get(record.pair)
         if pair is None:
             return False
-        for name, unit in units:
+        for name, unit, is_upper_limit in units:
             if (number := getattr(record, name)) is None:
                 continue
             if unit == "average":
@@ -246,15 +239,17 @@ class Listing:
                 continue
             if unit == "received":
                 unit = "base_unit" if record.side == Side.BID else "quote_unit"
-            elif unit == "highest":
-                unit, number = "tick" if name == "max_price" else "lot", _highest(number)
+            elif is_upper_limit:
+                number = _highest(number)
             setattr(record, name, getattr(pair, unit).times(number))
         return True
 
 
 @cache
-def _units_of(kind: type[Any]) -> tuple[tuple[str, str], ...]:
-    return tuple((each.name, _UNITS[each.name]) for each in fields(kind) if each.name in _UNITS)
+def _units_of(kind: Any) -> tuple[tuple[str, str, bool], ...]:
+    """Return the name, the step and ``is_upper_limit`` of each field whose type has a unit that needs a conversion."""
+    declared = ((name, about) for name, _, _, about in fields_of(kind))
+    return tuple((name, _STEPS[about.unit], about.is_upper_limit) for name, about in declared if about.unit in _STEPS)
 
 
 def plain(number: Decimal) -> str:

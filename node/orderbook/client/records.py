@@ -14,6 +14,7 @@ from html import escape
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from orderbook.book import Number, Side, Suspension, TransferStatus, TransferType
+from orderbook.book.messages.field_types import AssetUnits, BaseUnits, Lots, QuoteUnits, Ticks
 from orderbook.client.pairs import EXACT, Pair, plain
 
 T = TypeVar("T")
@@ -95,8 +96,8 @@ class Balance(Generic[Number]):
     """``held`` is reserved for open orders and withdrawals; ``free`` can be spent or withdrawn."""
 
     asset: str
-    free: Number
-    held: Number
+    free: AssetUnits[Number]
+    held: AssetUnits[Number]
 
     @property
     def total(self) -> Decimal:
@@ -125,7 +126,7 @@ class Withdrawal(Generic[Number]):
     reference: str
     trader: str
     asset: str
-    amount: Number
+    amount: AssetUnits[Number]
     time_ms: int
     payable: bool
     incarnation: str
@@ -157,16 +158,16 @@ class Trade(Generic[Number]):
 
     time_ms: int
     pair: str
-    price: Number
-    quantity: Number
+    price: Ticks[Number]
+    quantity: Lots[Number]
     taker_side: Side
     trade_id: int
     bid_order_id: int
     ask_order_id: int
     bid_trader: str
     ask_trader: str
-    bid_fee: Number | None
-    ask_fee: Number | None
+    bid_fee: BaseUnits[Number] | None
+    ask_fee: QuoteUnits[Number] | None
 
 
 @dataclass(slots=True)

@@ -1,6 +1,6 @@
 """The types of the values in requests and responses of /v1, in JSON and in URLs.
 
-pydantic's models of parameters, of responses and of the bodies that are no commands are made of these types. The
+pydantic's models of parameters, of responses and of the bodies other than commands are made of these types. The
 docstrings and descriptions of the models appear in /openapi.json. A node rejects a request with status 400 if it has a
 missing field, an unknown key, or a value out of range. Rules that depend on the state of the book, or on several
 fields, are checked when the log entry is applied (status 422).

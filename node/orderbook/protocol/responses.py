@@ -5,8 +5,9 @@ The models of events and orders are generated from the dataclasses of ``book``.
 
 from __future__ import annotations
 
-from dataclasses import MISSING, fields
-from typing import Annotated, Any, Literal, Union, get_args, get_type_hints
+from dataclasses import MISSING
+from types import NoneType
+from typing import Annotated, Any, Literal, Union
 
 from pydantic import Field, create_model
 
@@ -16,7 +17,8 @@ from orderbook.book import (
     TransferStatus,
     TransferType,
 )
-from orderbook.book.messages.raw_events import AMOUNT_FIELDS, LAYOUTS, Layout, enum_in
+from orderbook.book.messages.field_types import DeclaredField, Unit, choices, fields_of
+from orderbook.book.messages.raw_events import LAYOUTS, Layout, enum_in
 from orderbook.protocol import fields as f
 from raftgroup.storage import Health
 
@@ -80,7 +82,6 @@ _DESCRIPTIONS = {
     "value": "of its fills, in units of the quote asset",
     "fee": "in units of the asset that it receives",
     "trigger_price": "ticks; that of a trailing stop moves",
-    "activation_price": "ticks",
     "linked_order_id": "the other order, if one cancels the other",
     "client_list_id": "a further client order id that linked orders share, or empty",
     "first_order_id": "the order that has the repeated client order id",
@@ -95,40 +96,34 @@ def names_of(enum: Any) -> Any:
     return Literal[tuple(member.value for member in enum)]
 
 
-def _json_type(name: str, hint: Any) -> Any:
-    """Return the type in JSON of a field of a dataclass, with the description of its unit."""
-    options = get_args(hint) or (hint,)
-    description = _DESCRIPTIONS.get(name)
-    if name == "sequence":
+def _json_type(field: DeclaredField) -> Any:
+    """Return the type in JSON of a field of a dataclass. It has no range, because events write 0 for none."""
+    if field.name == "sequence":
         return f.Sequence
-    if enum := enum_in(hint):
+    options = [kind for kind, _ in choices(field.hint)]
+    json_type = options[0]
+    if enum := enum_in(json_type):
         json_type = names_of(enum)
-    elif name in AMOUNT_FIELDS:
+    elif field.about.is_amount:
         json_type = f.Amount
-    elif name == "average_price":
-        json_type, description = float, "ticks"
-    elif book.Number in options:
+    elif field.about.unit in (Unit.TICKS, Unit.LOTS):
         json_type = Annotated[int, Field(ge=0)]
-        description = description or ("ticks" if name.endswith("price") else "lots")
-    else:
-        json_type = options[0]
-    if type(None) in options:
+    description = _DESCRIPTIONS.get(field.name, field.about.text)
+    if NoneType in options:
         json_type |= None
-    elif description:
+    else:
         description = description.removesuffix("; null for a market order")
     return Annotated[json_type, Field(description=description)] if description else json_type
 
 
-def _json_fields(record: Any, without: str = "") -> dict[str, Any]:
+def _json_fields(record: Any) -> dict[str, Any]:
     """Return the fields of a dataclass as arguments of ``create_model``."""
-    hints = get_type_hints(record)
     found = {}
-    for field in fields(record):
+    for field in fields_of(record):
         default = ... if field.default is MISSING else field.default
-        if default is not ... and (field.name in AMOUNT_FIELDS or isinstance(default, str)):
+        if default is not ... and (field.about.is_amount or isinstance(default, str)):
             default = str(default)
-        if field.name != without:
-            found[field.name] = (_json_type(field.name, hints[field.name]), default)
+        found[field.name] = (_json_type(field), default)
     return found
 
 
@@ -188,7 +183,8 @@ class OrderResults(f.Document):
     events_omitted: Omitted
 
 
-OrderFields: Any = create_model("OrderFields", __base__=f.Document, **_json_fields(book.OrderState, without="arrival"))
+_ORDER: Any = {field.name: (_json_type(field), ...) for field in fields_of(book.OrderState) if field.name != "arrival"}
+OrderFields: Any = create_model("OrderFields", __base__=f.Document, **_ORDER)
 
 
 class OrderState(OrderFields):  # type: ignore[misc]

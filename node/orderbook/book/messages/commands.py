@@ -150,9 +150,9 @@ class OrderTerms(Generic[Number]):
     """
 
     time_in_force: TimeInForce = TimeInForce.GTC
-    expires: Annotated[Time | None, About("log time at which a `gtd` order ends; other orders have none")] = None
+    expires: Annotated[Time | None, About("log time at which a `gtd` order ends; only for `gtd`")] = None
     post_only: Annotated[bool, About("the order never trades on arrival")] = False
-    self_trade: Annotated[SelfTrade, About("what happens if it would trade with its own trader")] = SelfTrade.ALLOW
+    self_trade: Annotated[SelfTrade, About("what happens if both sides have one trader")] = SelfTrade.ALLOW
     client_order_id: ClientOrderId = ""
     display: Annotated[Lots[Number] | None, About("the displayed part of an iceberg")] = None
     funds: Annotated[QuoteUnits[Number] | None, About("most that a market order trades; replaces `quantity`")] = None
@@ -192,7 +192,7 @@ class Order(OrderTerms[int]):
     trader: _Trader = ""
     type: OrderType = OrderType.LIMIT
     _: KW_ONLY
-    reuses_id_of: Annotated[OrderId | None, About("a finished order, whose `client_order_id` this one may take")] = None
+    reuses_id_of: Annotated[OrderId | None, About("take over the `client_order_id` of this finished order")] = None
     revision: Revision = 0
 
     def __post_init__(self) -> None:
@@ -663,7 +663,7 @@ class DropMailbox(Command):
 
 @cache
 def record_of(kind: Any) -> Any:
-    """Return the dataclass whose fields are the keys of a command in JSON.
+    """Return the dataclass that has the keys of a command in JSON as its fields.
 
     That is the command itself, unless it only wraps a record. For example, ``PlaceOrder`` has the keys of ``Order``.
     """

@@ -12,10 +12,11 @@ again, and an event may have 0 for a missing value.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, fields
+from dataclasses import MISSING, dataclass, fields
 from decimal import Decimal
 from enum import Enum
 from functools import cache
+from operator import attrgetter
 from types import NoneType, UnionType
 from typing import Annotated, Any, NamedTuple, TypeAlias, TypeVar, Union, get_args, get_origin, get_type_hints
 
@@ -122,7 +123,7 @@ Reference = Annotated[
 
 
 class DeclaredField(NamedTuple):
-    """A field of a dataclass. ``default`` is ``dataclasses.MISSING`` if it has none."""
+    """A field of a dataclass or a NamedTuple. ``default`` is ``dataclasses.MISSING`` if it has none."""
 
     name: str
     hint: Any
@@ -132,12 +133,19 @@ class DeclaredField(NamedTuple):
 
 @cache
 def fields_of(record: Any) -> tuple[DeclaredField, ...]:
-    """Return the fields of a dataclass in the order of its constructor: the keyword-only ones come last."""
+    """Return the fields of a dataclass or a NamedTuple in the order of its constructor: keyword-only ones come last."""
     hints = get_type_hints(record, include_extras=True)
-    return tuple(
-        DeclaredField(field.name, hints[field.name], field.default, about(hints[field.name]))
-        for field in sorted(fields(record), key=lambda field: field.kw_only is True)
-    )
+    if issubclass(record, tuple):
+        defaults = {name: vars(record)["_field_defaults"].get(name, MISSING) for name in hints}
+    else:
+        defaults = {field.name: field.default for field in sorted(fields(record), key=attrgetter("kw_only"))}
+    return tuple(DeclaredField(name, hints[name], default, about(hints[name])) for name, default in defaults.items())
+
+
+@cache
+def amounts_of(record: Any) -> frozenset[str]:
+    """Return the names of the fields that count units of an asset. JSON has them as strings of digits."""
+    return frozenset(field.name for field in fields_of(record) if field.about.is_amount)
 
 
 def choices(hint: Any, *outer: About) -> Iterator[tuple[Any, About]]:

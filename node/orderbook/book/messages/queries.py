@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.enums import TransferStatus, TransferType
+from orderbook.book.messages.field_types import AssetUnits, BaseUnits, QuoteUnits
 from raftgroup.state_machine import RawEvent
 
 PACKED_LEVEL = Struct(">qqq")  # price, quantity, orders
@@ -202,17 +203,17 @@ class PairView(NamedTuple):
     min_price: int
     max_price: int
     halted: bool
-    max_value: int = 0
+    max_value: QuoteUnits[int] = 0
     collar_bps: int = 0
     reference_price: int = 0
     maker_fee: int = 0
     taker_fee: int = 0
     min_quantity: int = 0
-    min_value: int = 0
+    min_value: QuoteUnits[int] = 0
     prevent_self_trade: bool = False
     last_price: int = 0
-    base_units: int = 1  # in a lot
-    quote_units: int = 1  # in a tick times a lot
+    base_units: BaseUnits[int] = 1  # in a lot
+    quote_units: QuoteUnits[int] = 1  # in a tick times a lot
     delisted: bool = False
     revision: int = 0
 
@@ -222,14 +223,14 @@ class AssetView(NamedTuple):
 
     asset: str
     decimals: int
-    supply: int
+    supply: AssetUnits[int]
 
 
 class BalanceView(NamedTuple):
     asset: str
     decimals: int
-    free: int
-    held: int
+    free: AssetUnits[int]
+    held: AssetUnits[int]
 
 
 class AccountView(NamedTuple):
@@ -248,7 +249,7 @@ class WithdrawalView(NamedTuple):
     reference: str
     trader: str
     asset: str
-    amount: int
+    amount: AssetUnits[int]
     time_ms: int
     sequence: tuple[int, int]
     awaits_resume: bool

@@ -15,18 +15,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import fields
-from typing import Any, Final, get_args, get_origin, get_type_hints
+from typing import Any, Final, cast, get_args, get_origin, get_type_hints
 
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.enums import CodedEnum, by_code
 from orderbook.book.messages.events import Accepted, BaseEvent, Event, Fill
+from orderbook.book.messages.field_types import amounts_of
 from raftgroup.state_machine import RawEvent
 
 KIND: Final = 0
 OFFSET: Final = 1
 FIRST_FIELD: Final = 2
-# Fields that count units of an asset. JSON has them as strings of digits, because they can exceed 2^53.
-AMOUNT_FIELDS = frozenset(("value", "fee", "last_fee", "funds", "amount", "free", "held", "max_value", "min_value"))
 # The reasons for the cancellation of an order that was not resting, and so was in no price level.
 # This includes the codes that later versions can add.
 NOT_RESTING_REASONS = frozenset(range(c.IOC_REMAINDER, 128))
@@ -44,8 +43,12 @@ class Layout:
         self.types = {field.name: hints[field.name] for field in fields(event_class) if not field.kw_only}
         self.positions = {name: position for position, name in enumerate(self.types, FIRST_FIELD)}
         self.typed_fields = slice(FIRST_FIELD, FIRST_FIELD + len(self.types))
-        self.to_json = [(name, _json_converter(name, hint)) for name, hint in self.types.items()]
-        self.from_json = [(name, read) for name, hint in self.types.items() if (read := _json_reader(name, hint))]
+        self.amounts = amounts_of(cast("Any", event_class))
+        self.to_json = [
+            (name, str if name in self.amounts else _json_converter(hint)) for name, hint in self.types.items()
+        ]
+        readers = ((name, int if name in self.amounts else _json_reader(hint)) for name, hint in self.types.items())
+        self.from_json = [(name, read) for name, read in readers if read is not None]
         enums = ((name, enum_in(hint)) for name, hint in self.types.items())
         self.enums = [(name, self.positions[name], by_code(enum)) for name, enum in enums if enum]
         converters = enumerate(map(_typed_converter, self.types.values()))
@@ -64,17 +67,17 @@ def _typed_converter(hint: Any) -> Converter | None:
     return (lambda value: value or None) if type(None) in get_args(hint) else None
 
 
-def _json_converter(name: str, hint: Any) -> Converter | None:
+def _json_converter(hint: Any) -> Converter | None:
     if enum := enum_in(hint):
         members = by_code(enum)
         return lambda code: members[code]._value_ if code else None
-    return str if name in AMOUNT_FIELDS else _typed_converter(hint)
+    return _typed_converter(hint)
 
 
-def _json_reader(name: str, hint: Any) -> Converter | None:
+def _json_reader(hint: Any) -> Converter | None:
     if enum := enum_in(hint):
         return lambda value: None if value is None else enum.received(value)
-    return int if name in AMOUNT_FIELDS else None
+    return None
 
 
 _CLASSES = [get_origin(member) or member for member in get_args(Event)]

@@ -14,7 +14,7 @@ from mypy_extensions import i64
 
 from orderbook.book._compiled import u8
 from orderbook.book.messages import constants as c
-from orderbook.book.messages.raw_events import AMOUNT_FIELDS, LAYOUTS, enum_in
+from orderbook.book.messages.raw_events import LAYOUTS, enum_in
 from orderbook.book.reads.visibility import read_header
 from raftgroup.packing import PackedEvents
 from raftgroup.state_machine import RawEvent
@@ -32,13 +32,13 @@ class _Field:
 
     __slots__ = ("is_amount", "key", "names")
 
-    def __init__(self, name: str, hint: Any) -> None:
+    def __init__(self, name: str, hint: Any, is_amount: bool) -> None:
         enum = enum_in(hint)
         names: dict[int, str | None] = {0: None} if enum or type(None) in get_args(hint) else {}
         if enum:
             names.update({member.code: member.value for member in enum})
         self.key: Final = f',"{name}":'.encode()
-        self.is_amount: Final = name in AMOUNT_FIELDS
+        self.is_amount: Final = is_amount
         self.names: Final = [msgspec.json.encode(names.get(code)) for code in range(max(names, default=-1) + 1)]
 
 
@@ -46,7 +46,8 @@ _STARTS: Final[dict[int, bytes]] = {
     kind: f'{{"event":"{layout.name}","sequence":['.encode() for kind, layout in LAYOUTS.items()
 }
 _FIELDS: Final[dict[int, list[_Field]]] = {
-    kind: [_Field(name, hint) for name, hint in layout.types.items()] for kind, layout in LAYOUTS.items()
+    kind: [_Field(name, hint, name in layout.amounts) for name, hint in layout.types.items()]
+    for kind, layout in LAYOUTS.items()
 }
 
 

@@ -9,7 +9,7 @@ from typing import IO, Any
 
 import msgspec
 
-from orderbook.book.messages.raw_events import AMOUNT_FIELDS, LAYOUTS, enum_in
+from orderbook.book.messages.raw_events import LAYOUTS, enum_in
 from orderbook.cli.archive.export import Record
 
 ROW_GROUP = 50_000
@@ -31,6 +31,7 @@ def parquet(file: IO[bytes]) -> Iterator[Write]:
     types = {int: pyarrow.int64(), str: pyarrow.string(), bool: pyarrow.bool_()}
     as_given = pyarrow.schema([(name, types[kind]) for name, kind in _columns().items()])
     schema = as_given.set(as_given.get_field_index("time"), pyarrow.field("time", pyarrow.timestamp("ms", "UTC")))
+    amounts = {name for layout in LAYOUTS.values() for name in layout.amounts}
     rows: list[Record] = []
     with pyarrow.parquet.ParquetWriter(file, schema) as writer:
 
@@ -39,7 +40,7 @@ def parquet(file: IO[bytes]) -> Iterator[Write]:
             rows.clear()
 
         def write(record: Record) -> None:
-            record = record | {name: int(record[name]) for name in record.keys() & AMOUNT_FIELDS}
+            record = record | {name: int(record[name]) for name in record.keys() & amounts}
             rows.append({**record, "detail": json.dumps(record["detail"])} if "detail" in record else record)
             if len(rows) >= ROW_GROUP:
                 flush()

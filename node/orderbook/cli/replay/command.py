@@ -89,6 +89,8 @@ def replay(
     Each command is executed exactly once, even if nodes fail or the replay is interrupted. To resume an interrupted
     replay, run the same command again.
 
+    If a file of JSON has an invalid line, such as one with an unknown key, nothing is sent.
+
     A rejected command is an event, and the next one is executed. The file of --events contains only events that the
     commands caused, and not, for example, the expiry of an order. A batch matches at most 8,192 resting orders. Further
     fills are missing in the file, and meanwhile the pair rejects orders as pair_busy; use a smaller --batch then.

@@ -1,15 +1,25 @@
 """What the fields of /v1 mean, for /openapi.json and the reference.
 
-Most names occur in many objects with one meaning, so they are described here once. A description in a model takes
-precedence, unless it is only a unit. ``Object.field`` describes a field in one object.
+A field of a command has its description in its type (``book.messages.field_types``), and a field of an answer that
+repeats it takes the same text. Most other names occur in many objects with one meaning, so they are described here
+once. A description in a model takes precedence, unless it is only a unit. ``Object.field`` describes a field in one
+object.
 """
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, cast
 
-_UNITS = ("ticks", "lots", "milliseconds", "a log index", "0 means no limit", "ticks; 0 means none")
+from orderbook.book.messages.commands import COMMANDS, record_of
+from orderbook.book.messages.field_types import Unit, fields_of
 
+_UNITS = (*(unit.value for unit in Unit), "a log index", "0 means no limit")
+_OF_COMMANDS = {  # if several commands have a name, the first one describes it
+    field.name: field.about
+    for kind in reversed(COMMANDS.values())
+    for field in fields_of(record_of(cast("Any", kind)))
+    if field.about.description
+}
 _OF_ORDERS = {
     "order_id": "id of the order",
     "id": "id of the order",
@@ -19,16 +29,6 @@ _OF_ORDERS = {
     "trader": "name of the trader",
     "time_in_force": "`gtc` rests until it is cancelled, `gtd` until `expires`; `ioc` cancels what doesn't fill at "
     "once; `fok` fills completely or not at all",
-    "expires": "log time at which a `gtd` order ends, in milliseconds since 1970",
-    "post_only": "the order never trades on arrival",
-    "self_trade": "what happens if the order would trade with another one of its trader",
-    "take_profit": "reverses the direction of `trigger_price` and `activation_price`",
-    "trailing_ticks": "distance of a trailing stop's trigger from the best trade, in ticks",
-    "trailing_bps": "distance of a trailing stop's trigger from the best trade, in basis points",
-    "funds": "most that a market order spends or receives",
-    "display": "displayed part of an iceberg",
-    "worst_price": "limit of a market order",
-    "activation_price": "price at which a trailing stop begins to trail",
     "resting": "what rests in the book after the immediate fills",
     "filled": "sum of the fills",
     "average_price": "mean price of the fills",
@@ -42,19 +42,11 @@ _OF_ORDERS = {
     "old_quantity": "total quantity before the change",
     "old_open": "unfilled quantity before the change",
     "kept_place": "the order has kept its place in the queue of its price",
-    "only_reduce": "reject the change unless it lowers the quantity and keeps the price",
-    "unless_filled": "reject the cancel if a part of the order is filled",
     "stop_order_id": "id of the stop",
     "order": "the order",
     "orders": "the orders",
     "outcome": "whether the book has accepted the order",
     "results": "one for each command, in their order",
-    "cancel": "also cancel the open orders",
-    "timeout_ms": "time until all orders of the trader are cancelled, in milliseconds; 0 stops the timer",
-    "Cancel.id": "id of the order, or its client order id",
-    "Amend.id": "id of the order, or its client order id",
-    "NewOco.order": "the limit order",
-    "Oco.order": "the limit order",
     "CancelledEvent.quantity": "the cancelled part",
     "CancelledAllEvent.orders": "number of orders that this entry has cancelled",
     "CancelledAllEvent.more": "later entries cancel further orders, which no longer trade",
@@ -102,21 +94,6 @@ _OF_MARKETS = {
     "statistics": "one for each pair",
     "changes": "one for each price level that has changed",
     "pairs": "one for each pair",
-    "tick": "price step, as a decimal of the quote asset",
-    "lot": "quantity step, as a decimal of the base asset",
-    "fills_kept": "number of recent fills that the group keeps",
-    "min_price": "lowest price of an order",
-    "max_price": "highest price of an order",
-    "min_quantity": "smallest quantity of an order",
-    "max_quantity": "largest quantity of an order",
-    "min_value": "smallest value of an order, in the quote asset",
-    "max_value": "largest value of an order, in the quote asset",
-    "reference_price": "centre of the collar until the pair has traded",
-    "collar_bps": "accepted distance of a price from the last trade, in basis points; 0 means no limit",
-    "maker_fee": "fee of the resting order, in millionths of what it receives",
-    "taker_fee": "fee of the incoming order, in millionths of what it receives",
-    "prevent_self_trade": "the self-trade mode `allow` acts as `cancel_oldest`",
-    "revision": "how often the pair's name was defined again with another tick or lot",
     "halted": "the pair accepts no new orders",
     "delisted": "the pair is delisted",
 }
@@ -125,18 +102,13 @@ _OF_ACCOUNTS = {
     "has_account": "the trader has an account",
     "asset": "name of the asset",
     "assets": "the assets",
-    "decimals": "the unit of the asset is 10^-decimals",
     "amount": "amount of the asset",
     "free": "the part of the balance that is available",
     "held": "the part of the balance that open orders and withdrawal requests need",
     "balances": "one for each asset",
     "supply": "deposits minus settled withdrawals",
-    "reference": "identifies the transfer",
     "author": "the principal that has sent the transfer",
     "is_credit": "true for a deposit, and for the receiver of a movement",
-    "from_trader": "the trader that pays",
-    "to_trader": "the trader that receives",
-    "movements": "executed in order, all or none",
     "transfer": "the transfer",
     "transfers": "the transfers",
     "withdrawal": "the open request",
@@ -144,16 +116,9 @@ _OF_ACCOUNTS = {
     "violations": "each describes an invariant that does not hold",
     "traders": "the traders, by name",
     "suspension": "null unless the trader is suspended",
-    "freeze_withdrawals": "new withdrawals are rejected, and open ones are not payable",
     "since_ms": "log time of the suspension, in milliseconds since 1970",
     "valid_from_ms": "tokens that were issued earlier are rejected; milliseconds since 1970",
     "limits": "limits of a trader, or the default ones",
-    "max_open_orders": "limit of a trader's open orders",
-    "max_stops": "limit of a trader's waiting stops",
-    "rate_commands": "limit of a trader's commands in each `rate_window_ms`",
-    "rate_window_ms": "length of the window of `rate_commands`",
-    "finished_kept": "number of finished orders that the group keeps for each trader",
-    "reference_days": "days for which the group keeps the references of transfers",
     "opening": "balance at the start of the period",
     "closing": "balance at the end of the period",
     "deposits": "sum of the deposits",
@@ -173,7 +138,6 @@ _OF_ACCOUNTS = {
     "number": "number of the item that the command has appended, or 0",
     "next_in": "number of the next inbound message",
     "next_out": "number that the next item gets",
-    "Revocation.name": "subject of the tokens",
     "Suspension.reason": "why the trader is suspended",
     "SuspendedEvent.reason": "why the trader is suspended",
     **{
@@ -303,6 +267,8 @@ def description(owner: str, field: str, schema: dict[str, Any]) -> str:
         return "identifies the kind of this object"
     own: str = next(filter(None, (part.get("description") for part in (schema, *schema.get("anyOf", ())))), "")
     meaning = _MEANINGS.get(f"{owner}.{field}")
-    if meaning is None and (not own or own in _UNITS or own.startswith("units of 10^")):
+    if meaning is None and (not own or own in _UNITS):
         meaning = _MEANINGS.get(field)
+        if meaning is None and field in _OF_COMMANDS:
+            return _OF_COMMANDS[field].text
     return "; ".join(filter(None, (meaning, own)))

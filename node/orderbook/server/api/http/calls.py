@@ -18,7 +18,8 @@ from pydantic import BaseModel
 
 from orderbook.book import EventKind, TopOfBook, to_json, typed
 from orderbook.book.messages.events import Rejected
-from orderbook.book.messages.raw_events import AMOUNT_FIELDS, KIND, OFFSET
+from orderbook.book.messages.field_types import amounts_of, fields_of
+from orderbook.book.messages.raw_events import KIND, OFFSET
 from orderbook.book.reads.event_json import event_json
 from orderbook.book.reads.visibility import MOST_NAMED
 from orderbook.protocol.fields import NoParameters, Parameters, ReadQuery
@@ -39,7 +40,6 @@ MAX_EVENTS = 10_000
 FEW_COMMANDS = 32  # the response to more takes long to create, so it waits for another turn
 # A command can cause any number of these.
 _UNBOUNDED = (EventKind.FILL, EventKind.CANCELLED, EventKind.EXPIRED, EventKind.REPORT, EventKind.CONTINUED)
-_AMOUNTS = (*AMOUNT_FIELDS, "supply", "base_units", "quote_units")
 _OK = Outcome.OK  # a lookup in an enum is slow
 
 P = TypeVar("P", bound=Parameters)
@@ -214,9 +214,9 @@ def read_at(index: int, **document: Any) -> Response:
 
 def document_of(view: Any) -> dict[str, Any]:
     """Convert a record from a query to JSON. Amounts become strings, because they can exceed 2^53."""
-    document: dict[str, Any] = {name: getattr(view, name) for name in view.__match_args__}
-    for name in _AMOUNTS:
-        if document.get(name) is not None:
+    document = {name: getattr(view, name) for name, _, _, _ in fields_of(view.__class__)}
+    for name in amounts_of(view.__class__):
+        if document[name] is not None:
             document[name] = str(document[name])
     return document
 
