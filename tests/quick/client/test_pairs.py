@@ -52,4 +52,4 @@ def test_rounding_is_explicit() -> None:
 def test_exactly_the_numbers_of_a_record_are_converted(record: type) -> None:
     record = getattr(record, "__origin__", record)
     numbers = {each.name for each in fields(record) if "Number" in each.type or "Decimal" in each.type}
-    assert {name for name, _ in _units_of(record)} == numbers
+    assert {name for name, _, _ in _units_of(record)} == numbers

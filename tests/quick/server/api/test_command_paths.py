@@ -13,6 +13,7 @@ from contextlib import asynccontextmanager
 from dataclasses import MISSING, is_dataclass
 from enum import EnumType
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, get_args, get_origin
 
 import pytest
@@ -26,6 +27,7 @@ from orderbook.cli.match.matcher import Matcher
 from orderbook.server.api.application import client_application
 from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
+from support.server.tokens import Minter
 
 NOW_MS = time.time_ns() // 1_000_000
 TEXTS = {"pair": PAIR, "asset": "ETH", "tick": "2", "lot": "2", "trader": "bob", "from_trader": "bob"}
@@ -211,3 +213,31 @@ async def test_a_path_gives_the_same_results_as_an_exchange(
             assert comparable(found) == comparable(expected.events), command
             rejected.append(expected.rejected is not None)
     assert 10 < sum(rejected) < len(rejected) / 2
+
+
+def encoded(*commands: book.Command, **headers: str) -> dict[str, Any]:
+    return {"data": book.encode_commands(commands), "headers": {"Content-Type": "application/msgpack", **headers}}
+
+
+@pytest.mark.parametrize("data", [b"", b"\x90", b"\x91\x90", b"\x91\x01", b"\x91\x91\x90", b"\x92\x91\x10\x91\x10"])
+async def test_an_encoded_body_must_be_one_command(http: CheckedClient, data: bytes) -> None:
+    await http.call("POST", "/v1/commands", expect=400, **encoded() | {"data": data})
+    await http.call("POST", "/v1/commands", expect=415, data=data)
+
+
+async def test_an_encoded_command_has_the_roles_and_the_effects_of_its_route(alone: Members) -> None:
+    minter, hurried = Minter(), []
+    archiver = SimpleNamespace(hurry=hurried.append)
+    application = client_application(alone.runtime, alone.groups["a"], access=minter.access(), archiver=archiver)
+    http = await CheckedClient.open(application)
+    admin, trader = minter.header("admin", "root"), minter.header("trader", "eve")
+    try:
+        await http.call("POST", "/v1/commands", expect=403, **encoded(book.Suspend("bob"), **trader))
+        commands = (book.Suspend("bob"), book.Revoke("bob"), book.Reinstate("bob"), DEPOSITS[0])
+        answers = [(await http.call("POST", "/v1/commands", **encoded(each, **admin))).document for each in commands]
+        assert hurried == [answer["index"] for answer in answers[:2]]
+        assert ["incarnation" in answer for answer in answers] == [False, False, False, True]
+        needs_session = await http.call("POST", "/v1/commands", **encoded(book.Attach("A", True, 1), **trader))
+        assert [event["event"] for event in needs_session.document["events"]] == ["rejected"]
+    finally:
+        await http.close()
