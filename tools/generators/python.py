@@ -28,6 +28,7 @@ _INTERNAL = re.compile(
     r"|ClientCredentials\.(?!__init__)\w+|OrderBook\.(?!__init__|query)\w+"
 )
 _ORDER_STATE = "orderbook.book.messages.order_state"  # a client converts its numbers, so their units don't apply
+_COMMENT_WIDTH = 112
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -146,7 +147,11 @@ def _declared_fields(value: Any, members: dict[str, tuple[str, Any, bool]]) -> I
         if "Number" in ast.unparse(node.annotation) and value.__module__ == _ORDER_STATE:
             hint = hint.replace("int", "Number")
         comment = field.about.description if value.__module__ == _ORDER_STATE else field.about.text
-        yield f"{field.name}: {hint}{default}" + (f"  # {comment}" if comment else "")
+        declaration = f"{field.name}: {hint}{default}".replace("'", '"')
+        if len(declaration + comment) <= _COMMENT_WIDTH:
+            yield declaration + (f"  # {comment}" if comment else "")
+        else:  # ruff formats the blocks of a page, and would break the declaration to make room for its comment
+            yield from (*(f"# {line}" for line in textwrap.wrap(comment, _COMMENT_WIDTH)), declaration)
 
 
 def _signature(module: str, node: _Function) -> str:

@@ -11,7 +11,9 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer, TestServer
 from typer.testing import CliRunner
 
-from orderbook.book import OrderState
+from orderbook.book import OrderState, Side, TimeInForce
+from orderbook.book.messages import command_fields as at
+from orderbook.book.messages.codec import decode_commands
 from orderbook.book.messages.queries import PairView
 from orderbook.cli import app
 from support.cli.run import run
@@ -41,28 +43,28 @@ async def test_an_expiry_is_sent_with_milliseconds() -> None:
         return listing("ETH/USDC")
 
     async def orders(request: web.Request) -> web.Response:
-        sent.append(await request.json())
+        sent.extend(decode_commands(await request.read()))
         return web.json_response({"events": [ACCEPTED], "events_omitted": 2})
 
     application = web.Application()
-    application.add_routes([web.get("/v1/pairs", pairs), web.post("/v1/orders", orders)])
+    application.add_routes([web.get("/v1/pairs", pairs), web.post("/v1/commands", orders)])
     until = ("--tif", "gtd", "--expires", "2026-12-31T01:00:00.001+01:00")
     async with TestServer(application) as server:
         result = await asyncio.to_thread(run, *PLACE, *until, "--node", server.make_url(""))
         wrong = await asyncio.to_thread(run, "place", "bid", "ETH/USDC", "1_0", "5", "--node", server.make_url(""))
     assert (result.exit_code, wrong.exit_code, len(sent)) == (0, 2, 1), result.output
-    assert (sent[0]["price"], sent[0]["expires"]) == (10, 1_798_675_200_001)
+    assert (sent[0][at.PLACE_PRICE], sent[0][at.PLACE_EXPIRES]) == (10, 1_798_675_200_001)
     assert result.stdout == "accepted order 7: bid 2 ETH/USDC at 1.5, 2 resting\n2 more events are not shown\n"
 
 
 async def sent_by(*arguments: str) -> Any:
-    """Return the order that a command sends."""
+    """Return the order that a command sends, in its positional form."""
     sent: list[Any] = []
 
     async def answer(request: web.Request) -> web.Response:
         if request.method == "GET":
             return listing("ETH/USDC")
-        sent.append(await request.json())
+        sent.extend(decode_commands(await request.read()))
         return web.json_response({"events": [ACCEPTED]})
 
     async with RawTestServer(answer) as server:
@@ -72,13 +74,13 @@ async def sent_by(*arguments: str) -> Any:
 
 async def test_the_price_of_a_trailing_stop_is_its_activation_price() -> None:
     sent = await sent_by(*PLACE, "--trail-bps", "7", "--take-profit", "3")
-    assert (sent.get("trigger_price"), sent["activation_price"], sent["take_profit"]) == (None, 6, True)
+    assert (sent[at.PLACE_TRIGGER_PRICE], sent[at.PLACE_ACTIVATION_PRICE], sent[at.PLACE_TAKE_PROFIT]) == (None, 6, True)
 
 
 @pytest.mark.parametrize(("word", "side"), [("buy", "bid"), ("SELL", "ask"), ("Ask", "ask")])
 async def test_side_and_time_in_force_are_accepted_in_any_case(word: str, side: str) -> None:
     sent = await sent_by("place", word, "ETH/USDC", "1", "5", "--tif", "IOC")
-    assert (sent["side"], sent["time_in_force"]) == (side, "ioc")
+    assert (Side.of(sent[at.PLACE_SIDE]), TimeInForce.of(sent[at.PLACE_TIME_IN_FORCE])) == (side, "ioc")
 
 
 async def test_orders_of_a_pair_that_the_node_has_only_just_applied() -> None:

@@ -51,5 +51,5 @@ def test_rounding_is_explicit() -> None:
 @pytest.mark.parametrize("record", [OrderState, *get_args(Event)])
 def test_exactly_the_numbers_of_a_record_are_converted(record: type) -> None:
     record = getattr(record, "__origin__", record)
-    numbers = {each.name for each in fields(record) if "Number" in each.type or "Decimal" in each.type}
+    numbers = {each.name for each in fields(record) if "Number" in each.type or "MeanTicks" in each.type}
     assert {name for name, _, _ in _units_of(record)} == numbers

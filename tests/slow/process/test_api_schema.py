@@ -99,7 +99,7 @@ async def test_every_operation_conforms_to_the_schema(mode: GenerationMode, tmp_
     async with asyncio.timeout(LONGEST), running_group(tmp_path, size=1, pairs=[PAIR]) as running:
         document, url = await prepare(running)
         for route in ROUTES:
-            if mode.is_positive or has_input(document, route):
+            if not route.takes_msgpack and (mode.is_positive or has_input(document, route)):  # bytes have no schema
                 await asyncio.to_thread(send, document, url, route.method, route.path, mode)
         await running.api.group(consistency="strong")  # the node still works
 

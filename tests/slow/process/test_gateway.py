@@ -263,7 +263,7 @@ async def test_a_busy_trader_needs_no_http_and_cancels_only_in_the_named_symbol(
     call, paths = HttpConnection.call, list[str]()
 
     async def record(connection: HttpConnection, method: str, path: str, **options: Any) -> Any:
-        paths.extend([path] if path.startswith("/v1/orders") else [])
+        paths.extend([path] if path.startswith(("/v1/orders", "/v1/commands")) else [])
         return await call(connection, method, path, **options)
 
     async def place_on_stream() -> Any:
