@@ -43,13 +43,15 @@ create_cluster() {
 load_image() {
   run "docker build ${BUILD_OPTIONS:+$BUILD_OPTIONS }-t orderbook:dev ."
   tag=dev-$(docker image inspect --format '{{.RootFS.Layers}}' orderbook:dev | cksum | cut -d ' ' -f 1)
-  run "docker tag orderbook:dev orderbook:$tag"
-  run "kind load docker-image --name $cluster orderbook:$tag"
+  local image=docker.io/library/orderbook:$tag  # how Kubernetes completes the name; podman would put localhost/ before it
+  run "docker tag orderbook:dev $image"
+  run "kind load docker-image --name $cluster $image"
 }
 
 install_operator() {
   run "helm upgrade --install orderbook-operator charts/orderbook-operator --kube-context $context \\
-    -n orderbook-system --create-namespace --set image.tag=$tag --wait"
+    -n orderbook-system --create-namespace --set image.tag=$tag --wait \\
+    || { $kubectl -n orderbook-system describe pods; false; }"
 }
 
 # Nothing waits for these pods. Their images are downloaded while the group starts.
