@@ -74,7 +74,8 @@ async def sent_by(*arguments: str) -> Any:
 
 async def test_the_price_of_a_trailing_stop_is_its_activation_price() -> None:
     sent = await sent_by(*PLACE, "--trail-bps", "7", "--take-profit", "3")
-    assert (sent[at.PLACE_TRIGGER_PRICE], sent[at.PLACE_ACTIVATION_PRICE], sent[at.PLACE_TAKE_PROFIT]) == (None, 6, True)
+    assert (sent[at.PLACE_TRIGGER_PRICE], sent[at.PLACE_ACTIVATION_PRICE]) == (None, 6)
+    assert sent[at.PLACE_TAKE_PROFIT] is True
 
 
 @pytest.mark.parametrize(("word", "side"), [("buy", "bid"), ("SELL", "ask"), ("Ask", "ask")])

@@ -9,7 +9,7 @@ from pydantic import TypeAdapter, ValidationError
 from orderbook.server.api.http.access import Grant
 from orderbook.server.api.http.errors import invalid, invalid_by
 from orderbook.server.api.http.json_input import TooComplex, check_complexity
-from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.http.scheduler import RequestScheduler
 from orderbook.server.api.routes.group import MemberIdentity
 from orderbook.server.api.streams.websockets import ClientSockets, WebSocketConnection
 from raftgroup.roles import Role
@@ -97,17 +97,17 @@ def test_an_invalid_value_is_quoted_if_it_has_less_than_50_characters():
 
 
 def test_a_principal_has_768_requests_in_progress():
-    turns = RequestTurns(VirtualRuntime())
+    scheduler = RequestScheduler(VirtualRuntime())
     for _ in range(768):
-        turns.enter("a")
+        scheduler.enter("a")
     with pytest.raises(Unavailable, match="over_budget"):
-        turns.enter("a")
+        scheduler.enter("a")
 
 
 def test_small_commands_start_at_once_for_less_than_a_millisecond():
     clock = VirtualRuntime()
-    turns = RequestTurns(clock)
-    assert [turns.start_at_once() for clock.now in (0, 0.00099, 0.001)] == [True, True, False]
+    scheduler = RequestScheduler(clock)
+    assert [scheduler.start_at_once() for clock.now in (0, 0.00099, 0.001)] == [True, True, False]
 
 
 @pytest.mark.parametrize("form", [int, str])

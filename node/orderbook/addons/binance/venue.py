@@ -18,7 +18,7 @@ from orderbook.book import Command, CommandResult, Pairs
 from orderbook.client.backend import Document
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.routes import pairs_of
-from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.http.scheduler import RequestScheduler
 from raftgroup.lowlevel.client import GroupError, Unavailable
 from raftgroup.runtime import Runtime
 
@@ -47,7 +47,7 @@ class Venue(Access):
         timeout: float,
     ) -> None:
         super().__init__(runtime, http, nodes, trust, issuer, timeout)
-        self.strangers = RequestTurns(runtime, STRANGERS_REQUESTS, STRANGERS_SECONDS)
+        self.strangers = RequestScheduler(runtime, STRANGERS_REQUESTS, STRANGERS_SECONDS)
         self.symbols = Symbols([], {})
         self._loading = asyncio.Lock()
         self.busy_traders = BusyTraders(self.new_client)

@@ -10,7 +10,7 @@
 ``reader``       the answers to queries
 ``totals``       running totals of trades and transfers, for any quarter of an hour
 ``reports``      statements and reports, and their comparison with the group
-``query_turns``  shares the readers between clients
+``scheduler``    shares the readers between clients
 ``archives``     finds the objects for an index, also at the URLs of earlier groups
 ``source``       the events of whole entries, from the feed of a node or from the archives
 ``follower``     connects source and writer: retries, and new incarnations

@@ -21,7 +21,7 @@ from orderbook.addons.history import reader
 from orderbook.addons.history.archives import Archives
 from orderbook.addons.history.database import Database, DatabaseError
 from orderbook.addons.history.follower import Follower
-from orderbook.addons.history.query_turns import QueryTurns
+from orderbook.addons.history.scheduler import QueryScheduler
 from orderbook.addons.history.source import Source
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.credentials import ClientCredentials
@@ -75,7 +75,7 @@ class NodeCheck:
 def query_application(runtime: Runtime, follower: Follower, database: Database, client: AsyncClient) -> web.Application:
     """Return the application for nodes. Its errors are plain text."""
     nodes = NodeCheck(runtime, client)
-    turns = QueryTurns(runtime, database)
+    scheduler = QueryScheduler(runtime, database)
 
     async def answer(request: queries.Request) -> reader.Document:
         def is_reached() -> bool:
@@ -85,7 +85,7 @@ def query_application(runtime: Runtime, follower: Follower, database: Database, 
         with suppress(TimeoutError):  # the reader checks the position, which another writer may have advanced
             await follower.progress.until(is_reached, queries.WAIT_SECONDS, "the requested index")
         async with asyncio.timeout(queries.ANSWER_SECONDS):  # removes a query from the queue after its node gave up
-            return await turns.answer(request)
+            return await scheduler.answer(request)
 
     async def serve(request: web.Request) -> web.StreamResponse:
         if not await nodes.is_node(request.headers.get(hdrs.AUTHORIZATION, "")):

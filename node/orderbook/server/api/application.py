@@ -3,7 +3,7 @@
 A request to /v1 takes these steps:
 
 1. ``outer_middleware`` measures its duration, converts exceptions to responses, and adds the headers of CORS.
-2. ``_dispatch`` authenticates the client (``access``), reads the body, and waits for a turn (``request_turns``).
+2. ``_dispatch`` authenticates the client (``access``), reads the body, and waits for a turn (``scheduler``).
 3. It validates the path, the query and the body, and passes them as a ``calls.Call`` to the handler of the route.
 4. It encodes the handler's response.
 """
@@ -35,7 +35,7 @@ from orderbook.server.api.http.errors import ApiError, error_response, invalid, 
 from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.api.http.json_input import parser
 from orderbook.server.api.http.permissions import require
-from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.http.scheduler import RequestScheduler
 from orderbook.server.api.routes.archive import marked_on_standby
 from orderbook.server.api.routes.table import ROUTES
 from orderbook.server.api.streams.feeds import add_stream_routes
@@ -104,8 +104,8 @@ def client_application(
     sockets = sockets if sockets is not None else ClientSockets(runtime, access)
     if isinstance(access, TokenAccess):
         _enforce_revocations(group, access, sockets)
-    turns = RequestTurns(runtime)
-    node = NodeParts(access, turns, credentials, names, archiver, history, tuple(page_nodes))
+    scheduler = RequestScheduler(runtime)
+    node = NodeParts(access, scheduler, credentials, names, archiver, history, tuple(page_nodes))
     statistics = HttpStatistics()
     respond = outer_middleware(runtime, statistics, page_nodes)
     application = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[respond])
@@ -120,7 +120,7 @@ def client_application(
             application.router.add_route(route.method, path, serve)
         if route.path_model is NoParameters:
             direct[route.method, route.path] = partial(respond, handler=serve, route=route.path)
-    stream = order_stream(runtime, group, sockets, max_queued_bytes, order_streams, turns)
+    stream = order_stream(runtime, group, sockets, max_queued_bytes, order_streams, scheduler)
     application.router.add_get("/v1/streams/orders", stream, allow_head=False)
     if feeds is not None:
         add_stream_routes(application, runtime, feeds, sockets)
@@ -201,7 +201,7 @@ async def _preflight(_request: web.Request) -> web.Response:
 
 def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: float) -> Handler:
     parse = None if route.body is None else parser("body", route.body)
-    access, turns = node.access, node.turns
+    access, scheduler = node.access, node.scheduler
     lane = "\ncancels" if route.method == "DELETE" else ""  # a share of their own; no name contains a line break
     is_read = route.method == "GET"
     has_path, has_query = route.path_model is not NoParameters, route.query_model is not NoParameters
@@ -210,7 +210,7 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
         grant = access.grant(request)
         require(route.roles, grant.role, access)
         holder = grant.name + lane
-        turns.enter(holder)
+        scheduler.enter(holder)
         try:
             is_complete = request.content.is_eof()
             data = await _read_body(request, body_seconds)
@@ -218,8 +218,8 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
                 access.grant(request)  # a client can hold its body back until it has lost its rights
             url = request.raw_path
             is_small = route.executes and len(url) + len(data) <= SMALL_REQUEST_BYTES
-            if not (is_small and turns.start_at_once()):
-                await turns.turn(grant.name)
+            if not (is_small and scheduler.start_at_once()):
+                await scheduler.turn(grant.name)
             call = Call(
                 group,
                 node,
@@ -234,25 +234,25 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
             if is_read:
                 access.grant(request)  # the state that it has waited for may revoke the token
         finally:
-            turns.leave(holder)
+            scheduler.leave(holder)
         if response.csv is not None:  # never for a direct route, because its URL has no parameters
             return web.Response(text=response.csv, content_type="text/csv", headers=response.headers)
         encoded = JsonResponse(msgspec.json.encode(response.document), response.status, response.headers)
-        if turns.in_progress:  # creating all responses of a turn and then sending all is faster than alternating
+        if scheduler.in_progress:  # creating all responses of a turn and then sending all is faster than alternating
             await asyncio.sleep(0)
         return encoded
 
     return serve
 
 
-def _parameters(place: str, model: type[Parameters], values: Any) -> Parameters:
+def _parameters(location: str, model: type[Parameters], values: Any) -> Parameters:
     if isinstance(values, MultiMapping) and len(values) != len(set(values)):
         repeated = sorted(name for name in set(values) if len(values.getall(name)) > 1)
-        raise invalid((f"{place}.{name[:80]}", "the parameter is repeated") for name in repeated)
+        raise invalid((f"{location}.{name[:80]}", "the parameter is repeated") for name in repeated)
     try:
         return model.model_validate(dict(values))
     except ValidationError as error:
-        raise invalid_by(place, error) from error
+        raise invalid_by(location, error) from error
 
 
 def _idempotency_key(request: web.Request) -> str | None:

@@ -189,7 +189,7 @@ _OF_GROUPS = {
     "bootstrap": "null unless this node replays the archive of another group",
     "origin": "the state of another group from which this one started",
     "demotion": "null unless the group is demoted",
-    "url": "place of the archive",
+    "url": "URL of the archive",
     "mode": "how the archive of the other group is used",
     "lag_entries": "number of entries that are not archived",
     "writer": "the member that writes the archive",

@@ -127,13 +127,13 @@ def _operation(route: Route) -> Document:
     return operation
 
 
-def _parameters(place: str, model: type[Parameters]) -> list[Document]:
+def _parameters(location: str, model: type[Parameters]) -> list[Document]:
     schema = model.model_json_schema(ref_template=_REFERENCE)
     required = schema.get("required", [])
     return [
         {
             "name": name,
-            "in": place,
+            "in": location,
             "required": name in required,
             "description": meanings.description(model.__name__, name, described),
             "schema": _parameter_schema(described),

@@ -22,7 +22,7 @@ from orderbook.client.errors import ApiRejected
 from orderbook.protocol.history_queries import Request, Status
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.history_link import HistoryLink
-from orderbook.server.api.routes.history import HISTORY_ROUTES
+from orderbook.server.api.routes.table import ROUTES
 from raftgroup.archive.objects import LogName
 from raftgroup.archive.target import Target
 from raftgroup.groups import administration
@@ -80,7 +80,9 @@ async def test_each_client_sees_only_its_own_data(tmp_path: Path, stack: AsyncEx
         assert (await get("observer", "dan", ""))["missing"] == []
         await venue.http.call("GET", "/v1/history/fills", expect=401)
         await get("auditor", "olga", "/audit")
-    assert venue.http.seen >= {("GET", route.path, 200) for route in HISTORY_ROUTES}
+    paths = {route.path for route in ROUTES if route.handler.__module__.endswith(".history")}
+    assert paths
+    assert venue.http.seen >= {("GET", path, 200) for path in paths}
     assert (await get("admin", "root", "", 503))["error"]["reason"] == "history"
     stranger = HistoryLink(venue.history_url, "the key of another group")
     stack.push_async_callback(stranger.close)

@@ -12,7 +12,7 @@ import pytest_asyncio
 from orderbook.book.messages.constants import FIRST_ASSIGNED_ID
 from orderbook.server.api.application import client_application
 from orderbook.server.api.http import calls
-from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.http.scheduler import RequestScheduler
 from raftgroup.sessions.errors import OutcomeUnknown
 from raftgroup.storage import OBSTACLES
 from support.groups.members import PAIR, SECONDS, Members
@@ -39,7 +39,7 @@ async def test_an_order_rests_and_is_found(http: CheckedClient) -> None:
 async def test_a_client_whose_requests_fill_its_share_can_cancel(http: CheckedClient, monkeypatch: Any) -> None:
     await http.call("POST", "/v1/orders", order(1), 201)
     with monkeypatch.context() as patch:
-        patch.setattr(RequestTurns, "leave", lambda *_: None)  # as if the following requests were slow
+        patch.setattr(RequestScheduler, "leave", lambda *_: None)  # as if the following requests were slow
         patch.setattr("raftgroup.groups.admission.fair_queue.exceeds_share", lambda own, *_: own == 1)
         await http.call("GET", "/v1/orders/1")
         await http.call("GET", "/v1/orders/1", None, 429)

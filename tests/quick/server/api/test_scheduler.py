@@ -9,7 +9,7 @@ from typing import Any, cast
 
 import pytest
 
-from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.http.scheduler import RequestScheduler
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import Unavailable
 from support.groups.virtual_runtime import VirtualRuntime
@@ -21,7 +21,7 @@ class World:
     def __init__(self) -> None:
         self.now = 0.0
         self.timers: list[tuple[float, Callable[[], object]]] = []
-        self.turns = RequestTurns(cast("Runtime", self), limit=2000)
+        self.scheduler = RequestScheduler(cast("Runtime", self), limit=2000)
         self.order: list[str] = []
         self.tasks: list[asyncio.Task[None]] = []
 
@@ -36,14 +36,14 @@ class World:
 
     def ask(self, principal: str, seconds: float, times: int = 1, *, small: bool = False) -> None:
         async def request() -> None:
-            self.turns.enter(principal)
+            self.scheduler.enter(principal)
             try:
-                if not (small and self.turns.start_at_once()):
-                    await self.turns.turn(principal)
+                if not (small and self.scheduler.start_at_once()):
+                    await self.scheduler.turn(principal)
                 self.order.append(principal)
                 self.now += seconds
             finally:
-                self.turns.leave(principal)
+                self.scheduler.leave(principal)
 
         self.tasks += [asyncio.create_task(request()) for _ in range(times)]
 
@@ -136,13 +136,13 @@ async def test_a_flood_of_small_commands_does_not_delay_another_principal(world:
 
 
 def test_many_principals_together_skip_a_limited_number_of_turns() -> None:
-    turns = RequestTurns(VirtualRuntime())
-    assert sum(turns.skip(f"trader-{number}") for number in range(1000)) == 16
+    scheduler = RequestScheduler(VirtualRuntime())
+    assert sum(scheduler.skip(f"trader-{number}") for number in range(1000)) == 16
 
 
 def test_each_principal_skips_one_turn_in_each_turn_of_the_loop() -> None:
     runtime = VirtualRuntime()
-    turns = RequestTurns(runtime)
-    assert [turns.skip(name) for name in "aab"] == [True, False, True]
+    scheduler = RequestScheduler(runtime)
+    assert [scheduler.skip(name) for name in "aab"] == [True, False, True]
     runtime.advance(0)
-    assert turns.skip("a")
+    assert scheduler.skip("a")

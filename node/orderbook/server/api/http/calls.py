@@ -1,6 +1,6 @@
 """The interface between the application and the handlers of /v1.
 
-A ``Route`` connects a path to a handler. The handler receives a ``Call``, which has validated parameters and methods to
+``@route`` connects a path to a handler. The handler receives a ``Call``, which has validated parameters and methods to
 query the group and to execute commands. It returns a ``Response``, or raises ``ApiError`` or a ``GroupError``.
 """
 
@@ -10,7 +10,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from hashlib import blake2b
-from typing import Any, Generic, NamedTuple, TypeVar, cast
+from types import NoneType
+from typing import Any, Generic, NamedTuple, TypeVar, cast, get_args, get_type_hints
 
 import msgpack
 from msgspec import Raw, Struct, field
@@ -26,7 +27,7 @@ from orderbook.protocol.fields import NoParameters, Parameters, ReadQuery
 from orderbook.server.api.http.access import Access, Grant
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.history_link import HistoryLink
-from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.http.scheduler import RequestScheduler
 from raftgroup.lowlevel.archive import Archiver
 from raftgroup.lowlevel.client import EntryType, GroupError, Outcome, OutcomeUnknown, Request, RequestRejected, Result
 from raftgroup.lowlevel.member import Consistency, GroupMember, QueryResult
@@ -36,6 +37,7 @@ from raftgroup.state_machine import RawEvent
 
 INDEX_HEADER = "Orderbook-Index"
 REPLAYED_HEADER = "Idempotent-Replayed"
+NO_ACCOUNTS, NO_PAIR = "The group has no accounts.", "The pair is not defined."  # for ``Route.missing``
 MAX_EVENTS = 10_000
 FEW_COMMANDS = 32  # the response to more takes long to create, so it waits for another turn
 # A command can cause any number of these.
@@ -45,13 +47,14 @@ _OK = Outcome.OK  # a lookup in an enum is slow
 P = TypeVar("P", bound=Parameters)
 Q = TypeVar("Q", bound=Parameters)
 B = TypeVar("B")
+Handler = Callable[["Call[Any, Any, Any]"], Awaitable["Response"]]
 
 
 class NodeParts(Struct, frozen=True):
     """The parts of this node, besides its group, that all requests share."""
 
     access: Access
-    turns: RequestTurns
+    scheduler: RequestScheduler
     credentials: Callable[[], CredentialReport]
     names: NameOwnership | None  # None if this node has no peers
     archiver: Archiver | None
@@ -150,7 +153,7 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
             body = msgpack.packb([self.key, blake2b(body, digest_size=32).digest(), body])
         result = await self.submit(entry_type, body, count, urgent)
         if count > FEW_COMMANDS:
-            await self.node.turns.turn(self.principal.name)
+            await self.node.scheduler.turn(self.principal.name)
         return self._outcomes(result, count)
 
     async def run_one(self, command: Any) -> Outcomes:
@@ -261,7 +264,7 @@ class Route:
     method: str
     path: str
     summary: str
-    handler: Callable[[Call[Any, Any, Any]], Awaitable[Response]]
+    handler: Handler
     responses: Mapping[int, type[BaseModel]]
     roles: frozenset[Role]
     path_model: type[Parameters] = NoParameters
@@ -285,3 +288,33 @@ class Route:
         if self.missing:
             statuses.add(404)
         return tuple(sorted(statuses))
+
+
+def route(
+    line: str, roles: frozenset[Role], responses: type[BaseModel] | Mapping[int, type[BaseModel]], **options: Any
+) -> Callable[[Handler], Route]:
+    """Turn a handler into its route::
+
+        @route("GET /v1/book/{base}/{quote}", MARKET_READERS, BookResponse, missing=NO_PAIR)
+        async def get_book(call: Call[PairPath, BookQuery, None]) -> Response:
+            '''Get the best price levels of a pair.'''
+
+    The type of ``call`` gives the models of the path, the query and the body, and the first line of the docstring is
+    the summary in /openapi.json. A single model in ``responses`` is that of status 200. ``options`` are further fields
+    of ``Route``, where ``keyed`` implies ``executes``.
+    """
+    method, path = line.split()
+    by_status = responses if isinstance(responses, Mapping) else {200: responses}
+    options.setdefault("executes", options.get("keyed", False))
+
+    def declare(handler: Handler) -> Route:
+        path_model, query_model, body = get_args(get_type_hints(handler, include_extras=True)["call"])
+        options.update(takes_msgpack=body is bytes, body=None if body in (NoneType, None, bytes) else body)
+        return Route(method, path, summary_of(handler), handler, by_status, roles, path_model, query_model, **options)
+
+    return declare
+
+
+def summary_of(documented: object) -> str:
+    """Return the first sentence of a docstring, without its full stop."""
+    return str(documented.__doc__).partition("\n")[0].partition(". ")[0].removesuffix(".")

@@ -99,15 +99,15 @@ def invalid(problems: Iterable[tuple[str, str]]) -> ApiError:
     return ApiError(400, "invalid_request", message, problems=found)
 
 
-def invalid_by(place: str, error: ValidationError) -> ApiError:
-    """Return the error for the problems that pydantic found in ``place``: "path", "query" or "body"."""
+def invalid_by(location: str, error: ValidationError) -> ApiError:
+    """Return the error for the problems that pydantic found in ``location``: "path", "query" or "body"."""
     if error.error_count() > _MAX_DESCRIBED:
-        return invalid([(place, f"{error.error_count()} fields are unknown or invalid; see /openapi.json")])
-    return invalid((_path(place, problem["loc"]), _message(problem)) for problem in error.errors()[:MAX_PROBLEMS])
+        return invalid([(location, f"{error.error_count()} fields are unknown or invalid; see /openapi.json")])
+    return invalid((_path(location, problem["loc"]), _message(problem)) for problem in error.errors()[:MAX_PROBLEMS])
 
 
-def _path(place: str, location: tuple[int | str, ...]) -> str:
-    return place + "".join(f"[{part}]" if isinstance(part, int) else f".{part[:80]}" for part in location)
+def _path(location: str, parts: tuple[int | str, ...]) -> str:
+    return location + "".join(f"[{part}]" if isinstance(part, int) else f".{part[:80]}" for part in parts)
 
 
 def _message(problem: Any) -> str:

@@ -62,8 +62,8 @@ def is_pydantic(model: Any) -> bool:
     return isinstance(model, type) and issubclass(model, pydantic.BaseModel)
 
 
-def parser(place: str, model: Any) -> Callable[[bytes], Any]:
-    """Return a function that decodes JSON as ``model``. It raises ApiError, whose fields begin with ``place``."""
+def parser(location: str, model: Any) -> Callable[[bytes], Any]:
+    """Return a function that decodes JSON as ``model``. It raises ApiError, whose fields begin with ``location``."""
     typed = model.model_validate_json if is_pydantic(model) else _decoder_of(model).decode
 
     def parse(data: bytes) -> Any:
@@ -73,16 +73,16 @@ def parser(place: str, model: Any) -> Callable[[bytes], Any]:
             if b"\\u003" in data or _encode(value).count(b":") != data.count(b":"):  # see ``strict``
                 reject_repeated_keys(data)
         except (RepeatedKey, TooComplex) as error:
-            raise invalid([(place, str(error))]) from error
+            raise invalid([(location, str(error))]) from error
         except (ValueError, RecursionError) as error:
-            raise invalid([(place, f"invalid JSON: {error}")]) from error
+            raise invalid([(location, f"invalid JSON: {error}")]) from error
         try:
             return typed(data)
         except pydantic.ValidationError as error:
-            raise invalid_by(place, error) from error
+            raise invalid_by(location, error) from error
         except (ValueError, RecursionError) as error:
-            problems = _problems(place, value, model) if len(data) <= MAX_EXPLAINED_BYTES else []
-            raise invalid(problems or [(place, str(error)[:200])]) from error
+            problems = _problems(location, value, model) if len(data) <= MAX_EXPLAINED_BYTES else []
+            raise invalid(problems or [(location, str(error)[:200])]) from error
 
     return parse
 
@@ -102,7 +102,7 @@ def check_complexity(data: bytes) -> None:
         raise TooComplex
 
 
-def _problems(place: str, value: Any, model: Any) -> list[Problem]:
+def _problems(location: str, value: Any, model: Any) -> list[Problem]:
     """Return the first problems of a value. Of a list, only the first invalid item is described."""
     try:
         _decoder_of(model).decode(_encode(value))
@@ -113,38 +113,40 @@ def _problems(place: str, value: Any, model: Any) -> list[Problem]:
     structs = [choice for choice in choices if isinstance(choice, msgspec.StructMeta)]
     found: list[Problem] = []
     if structs and type(value) is dict:
-        found = list(islice(_problems_of_object(place, value, structs, broken_rule), MAX_PROBLEMS))
+        found = list(islice(_problems_of_object(location, value, structs, broken_rule), MAX_PROBLEMS))
     elif type(value) is list:
         for item_model in (get_args(choice)[0] for choice in choices if get_origin(choice) is list):
-            of_items = (_problems(f"{place}[{number}]", item, item_model) for number, item in enumerate(value))
+            of_items = (_problems(f"{location}[{number}]", item, item_model) for number, item in enumerate(value))
             found = next(filter(None, of_items), [])
-    return found or [(place, quoting(f"expected {_allowed(_type_info(model))}", value))]
+    return found or [(location, quoting(f"expected {_allowed(_type_info(model))}", value))]
 
 
-def _problems_of_object(place: str, value: dict[str, Any], structs: list[Any], broken_rule: Any) -> Iterator[Problem]:
+def _problems_of_object(
+    location: str, value: dict[str, Any], structs: list[Any], broken_rule: Any
+) -> Iterator[Problem]:
     struct, tag_key = structs[0], structs[0].__struct_config__.tag_field
     if tag_key is not None:
         tags = [each.__struct_config__.tag for each in structs]
         if (tag := value.get(tag_key)) not in tags:
             problem = quoting(f"must be one of {', '.join(map(repr, tags))}", tag) if tag_key in value else "is missing"
-            yield place, f"{tag_key!r} {problem}"
+            yield location, f"{tag_key!r} {problem}"
             return
-        struct, place = structs[tags.index(tag)], f"{place}.{tag}"
+        struct, location = structs[tags.index(tag)], f"{location}.{tag}"
     is_valid = True
     for field in _fields_of(struct):
         if field.name in value:
-            found = _problems(f"{place}.{field.name}", value[field.name], field.type)
+            found = _problems(f"{location}.{field.name}", value[field.name], field.type)
         else:
-            found = [(f"{place}.{field.name}", "Field required")] if field.required else []
+            found = [(f"{location}.{field.name}", "Field required")] if field.required else []
         is_valid &= not found
         yield from found
     for key in value:
         if key != tag_key and key not in struct.__struct_fields__:
             similar = get_close_matches(key[:80], struct.__struct_fields__, n=1)
             is_valid = False
-            yield f"{place}.{key[:80]}", f"unknown key; did you mean {similar[0]!r}?" if similar else "unknown key"
+            yield f"{location}.{key[:80]}", f"unknown key; did you mean {similar[0]!r}?" if similar else "unknown key"
     if is_valid:
-        yield f"{place}.{broken_rule.key}" if isinstance(broken_rule, InvalidKey) else place, str(broken_rule)
+        yield f"{location}.{broken_rule.key}" if isinstance(broken_rule, InvalidKey) else location, str(broken_rule)
 
 
 def _choices(model: Any) -> list[Any]:

@@ -35,7 +35,9 @@ class _Start(NamedTuple):
     expected: float
 
 
-class RequestTurns:
+class RequestScheduler:
+    """Lets requests start in a fair order. One instance serves the HTTP routes and the order streams of a node."""
+
     def __init__(self, runtime: Runtime, limit: int = MAX_REQUESTS, slice_seconds: float = SLICE_SECONDS) -> None:
         self._slice = slice_seconds
         self._runtime = runtime

@@ -1,4 +1,4 @@
 """The handlers of /v1, with one module for each subject.
 
-Read ``orders`` first.
+A handler declares its route with ``@route``, and ``table`` collects the routes. Read ``orders`` first.
 """

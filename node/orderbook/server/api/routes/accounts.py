@@ -17,11 +17,13 @@ from orderbook.book import (
     Withdrawals,
 )
 from orderbook.protocol import fields as f
+from orderbook.protocol import responses
 from orderbook.protocol.fields import NoParameters, ReadQuery, TraderQuery
 from orderbook.protocol.payable import is_payable, transfer_document, withdrawal_document
 from orderbook.protocol.strict import whole_number
-from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, document_of, read_at
+from orderbook.server.api.http.calls import INDEX_HEADER, NO_ACCOUNTS, Call, Response, document_of, read_at, route
 from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, WALLETS
 from raftgroup.asyncio_runtime import ForkedJobFailed
 from raftgroup.lowlevel.client import Unavailable
 from raftgroup.lowlevel.member import GroupMember, QueryResult
@@ -50,7 +52,9 @@ class TransferQuery(ReadQuery):
     ] = 0
 
 
+@route("GET /v1/withdrawals", ACCOUNT_READERS | WALLETS, responses.WithdrawalsResponse, missing=NO_ACCOUNTS)
 async def list_withdrawals(call: Call[NoParameters, WithdrawalsQuery, None]) -> Response:
+    """List the open requests for withdrawals."""
     wanted = call.query
     trader = call.trader(wanted.trader) if call.principal.role is Role.WRITER else wanted.trader or ""
     index, _, ordinal = (wanted.after or "0,0").partition(",")
@@ -59,7 +63,9 @@ async def list_withdrawals(call: Call[NoParameters, WithdrawalsQuery, None]) -> 
     return read_at(read_index, incarnation=call.incarnation, withdrawals=rows, more=len(found) > wanted.limit)
 
 
+@route("GET /v1/transfer", AUDITORS | WALLETS, responses.TransferResponse, missing=NO_ACCOUNTS)
 async def get_transfer(call: Call[NoParameters, TransferQuery, None]) -> Response:
+    """Get a transfer by its reference, or wait until a withdrawal is payable."""
     group, query = call.group, FindTransfer(call.query.reference)
     found, index = await ask_accounts(call, query)
     request = found and found.withdrawal
@@ -69,19 +75,24 @@ async def get_transfer(call: Call[NoParameters, TransferQuery, None]) -> Respons
     return read_at(index, incarnation=call.incarnation, transfer=transfer_document(found, group.safe_index))
 
 
+@route("GET /v1/assets", AUDITORS | WALLETS, responses.AssetsResponse, missing=NO_ACCOUNTS)
 async def list_assets(call: Call[NoParameters, ReadQuery, None]) -> Response:
+    """List all assets and their supply."""
     assets, index = await ask_accounts(call, Assets())
     return read_at(index, assets=list(map(document_of, assets)))
 
 
+@route("GET /v1/balances", ACCOUNT_READERS, responses.BalancesResponse, missing=NO_ACCOUNTS)
 async def get_balances(call: Call[NoParameters, TraderQuery, None]) -> Response:
+    """Get the balances of a trader."""
     account, index = await ask_accounts(call, Balances(call.trader(call.query.trader)))
     balances = list(map(document_of, account.balances))
     return read_at(index, trader=account.trader, balances=balances)
 
 
+@route("GET /v1/invariants", AUDITORS, responses.InvariantsResponse, missing=NO_ACCOUNTS)
 async def check_invariants(call: Call[NoParameters, ReadQuery, None]) -> Response:
-    """Check the invariants in a child process, because that visits every account and open order.
+    """Check the invariants of accounts; a child process of the node visits all open orders.
 
     The child reports only success. If it finds a violation, or fails, the node repeats the check itself.
     """

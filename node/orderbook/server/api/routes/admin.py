@@ -14,11 +14,13 @@ from orderbook.book import (
     Limits,
 )
 from orderbook.protocol import fields as f
+from orderbook.protocol import responses
 from orderbook.protocol.fields import NoParameters, ReadQuery
-from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, read_at
+from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, read_at, route
 from orderbook.server.api.http.command_bodies import body_of
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.json_input import Input
+from orderbook.server.api.http.permissions import ACCOUNT_READERS, ADMINS
 from raftgroup.lowlevel.client import EntryType, Outcome, RequestRejected
 from raftgroup.lowlevel.member import ALLOWED, encode_changes
 
@@ -48,7 +50,9 @@ class ConfigurationQuery(ReadQuery):
     trader: Annotated[f.Name | None, Field(description="return the limits of this trader, not the default ones")] = None
 
 
+@route("GET /v1/configuration", ACCOUNT_READERS, responses.ConfigurationResponse)
 async def get_configuration(call: Call[NoParameters, ConfigurationQuery, None]) -> Response:
+    """Get the settings of the group and the limits of traders."""
     trader = call.query.trader
     if trader is not None:
         call.trader(trader)
@@ -56,6 +60,7 @@ async def get_configuration(call: Call[NoParameters, ConfigurationQuery, None]) 
     return _configuration(call, trader, index)
 
 
+@route("PUT /v1/configuration", ADMINS, responses.ConfigurationResponse, executes=True)
 async def configure(call: Call[NoParameters, NoParameters, Configuration]) -> Response:
     """Change settings of the group or limits of traders."""
     limits = call.body.limits
@@ -75,8 +80,12 @@ async def configure(call: Call[NoParameters, NoParameters, Configuration]) -> Re
     return _configuration(call, None, result.log_index)
 
 
+@route("POST /v1/log_time", ADMINS, responses.LogTimeResponse, executes=True)
 async def set_log_time_back(call: Call[NoParameters, NoParameters, None]) -> Response:
-    """Set log time back. Orders that have expired because it was ahead stay cancelled."""
+    """Set log time back to the voters' clocks after they were ahead.
+
+    Orders that have expired because it was ahead stay cancelled.
+    """
     result = await call.submit(EntryType.SET_LOG_TIME_BACK, b"", 0)
     await call.group.between_entries()
     replica = call.group.replica

@@ -10,10 +10,11 @@ from pydantic import Field
 
 from orderbook.book import OrderCount
 from orderbook.protocol import fields as f
-from orderbook.protocol import patterns
+from orderbook.protocol import patterns, responses
 from orderbook.protocol.fields import NoParameters, ReadQuery
-from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route
+from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route, route
 from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.permissions import ADMINS
 from raftgroup.lowlevel.archive import ArchiveError, Archiver, ArchiveSource, Lag, Reason, ownership
 from raftgroup.lowlevel.client import EntryType
 from raftgroup.lowlevel.member import (
@@ -46,7 +47,9 @@ class Abandonment(f.Document):
     url: Annotated[str, Field(pattern=patterns.ARCHIVE, description="`archive.url` from /v1/group")]
 
 
+@route("POST /v1/group/promote", ADMINS, responses.PromotionResponse, body_optional=True, errors=(409, 504))
 async def promote(call: Call[NoParameters, NoParameters, PromotionRequest]) -> Response:
+    """Promote a standby: start a new incarnation from its state."""
     group, source, wanted = call.group, call.group.source, call.body
     by = call.principal.name, group.setup.runtime.wall_ms()
     promotion = Promotion(*by, wanted.source_index or 0, wanted.token, wanted.force, wanted.supersede)
@@ -59,11 +62,15 @@ async def promote(call: Call[NoParameters, NoParameters, PromotionRequest]) -> R
     return Response({"incarnation": incarnation, "origin": _origin(origin), "forced": forced or None})
 
 
+@route("POST /v1/group/demotion", ADMINS, responses.Demotion, errors=(409, 504))
 async def demote(call: Call[NoParameters, NoParameters, None]) -> Response:
+    """Freeze the group, archive it to its end, and return the token for a promotion."""
     return _indexed(_demotion(await _archiver(call).demote(call.principal.name)))
 
 
+@route("DELETE /v1/group/demotion", ADMINS, responses.ChangeResponse, errors=(409, 504))
 async def undemote(call: Call[NoParameters, NoParameters, None]) -> Response:
+    """Let a demoted group execute commands again, unless its archive has a fence."""
     replica = await _caught_up(call)
     if replica.state.archive.branch is None:  # an abandoned archive has no fence to obey
         await ownership.propose(replica, EntryType.UNDEMOTE, b"", call.principal.name)
@@ -72,11 +79,15 @@ async def undemote(call: Call[NoParameters, NoParameters, None]) -> Response:
     return _indexed({"index": replica.state.index})
 
 
+@route("POST /v1/group/archive/check", ADMINS, responses.ArchiveCheckResponse, errors=(409, 504))
 async def check(call: Call[NoParameters, NoParameters, None]) -> Response:
+    """Read the newest chain of the archive, and begin a new one if it has a hole."""
     return Response({"hole": await _archiver(call).check() or None})
 
 
+@route("POST /v1/group/archive/abandon", ADMINS, responses.ChangeResponse, errors=(409, 504))
 async def abandon(call: Call[NoParameters, NoParameters, Abandonment]) -> Response:
+    """Give up the URL of the archive without leaving a fence there."""
     replica, url, archiver = await _caught_up(call), call.body.url.rstrip("/"), call.node.archiver
     if (branch := replica.state.archive.branch) is None:
         raise ApiError(409, "no_archive", "the group has no archive")

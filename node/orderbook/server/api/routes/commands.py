@@ -19,7 +19,7 @@ from orderbook.book.messages.codec import decode_commands, pack_command
 from orderbook.book.messages.commands import COMMANDS, TRADERS, WALLETS, Declaration
 from orderbook.protocol import responses
 from orderbook.protocol.fields import NoParameters, PairPath
-from orderbook.server.api.http.calls import Call, Outcomes, Response, Route
+from orderbook.server.api.http.calls import Call, Outcomes, Response, Route, route, summary_of
 from orderbook.server.api.http.command_bodies import body_of
 from orderbook.server.api.http.errors import ApiError, invalid
 from orderbook.server.api.http.permissions import require
@@ -31,8 +31,12 @@ def executed(outcomes: Outcomes, **more: Any) -> dict[str, Any]:
     return {"index": outcomes.index, **more, "events": events, "events_omitted": outcomes.omitted}
 
 
+@route("POST /v1/commands", TRADERS | WALLETS, responses.CommandAnswered, keyed=True)
 async def execute_encoded(call: Call[NoParameters, NoParameters, bytes]) -> Response:
-    """Execute an encoded command. The status is 200 even if the book rejects it, like an answer on the order stream."""
+    """Execute a command in the encoding of the order stream; its role is checked as on its own route.
+
+    The status is 200 even if the book rejects it, like an answer on the order stream.
+    """
     rows = decode_commands(call.body) if call.group.machine.holds(call.body, 1) else None
     if rows is None or type(rows[0]) is not tuple or not rows[0] or type(rows[0][0]) is not int:
         raise invalid([("body", "expected a msgpack array with one command")])
@@ -86,7 +90,7 @@ def _route(kind: Any) -> Route:
     return Route(
         method,
         path,
-        str(kind.__doc__).partition("\n")[0].partition(". ")[0].removesuffix("."),
+        summary_of(kind),
         handler,
         dict.fromkeys(statuses, responses.TransferExecuted if declaration.is_transfer else responses.Executed),
         roles=declaration.roles,
@@ -98,17 +102,4 @@ def _route(kind: Any) -> Route:
     )
 
 
-COMMAND_ROUTES = (
-    *(_route(kind) for kind in COMMANDS.values() if kind.declaration.route),
-    Route(
-        "POST",
-        "/v1/commands",
-        "Execute a command in the encoding of the order stream; its role is checked as on its own route",
-        execute_encoded,
-        {200: responses.CommandAnswered},
-        roles=TRADERS | WALLETS,
-        takes_msgpack=True,
-        keyed=True,
-        executes=True,
-    ),
-)
+DECLARED_ROUTES = tuple(_route(kind) for kind in COMMANDS.values() if kind.declaration.route)

@@ -15,8 +15,10 @@ from orderbook.book import (
     References,
 )
 from orderbook.protocol import fields as f
+from orderbook.protocol import responses
 from orderbook.protocol.fields import NoParameters, ReadQuery
-from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response
+from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, route
+from orderbook.server.api.http.permissions import ADMINS, EVERYONE
 from orderbook.server.api.routes.archive import archive_fields
 from raftgroup.lowlevel.client import OutcomeUnknown
 from raftgroup.lowlevel.member import Consistency, GroupStatus, MemberStatus, administration
@@ -61,8 +63,9 @@ class GroupQuery(ReadQuery):
     consistency: f.QueryConsistency = "weak"
 
 
+@route("GET /v1/group", EVERYONE, responses.GroupResponse)
 async def get_group(call: Call[NoParameters, GroupQuery, None]) -> Response:
-    """Return the status of the group.
+    """Get the status of the group as this node sees it.
 
     A weak read always works, even without a leader. A strong read first confirms that this node is up to date. If it is
     the leader, its members and their lag are then correct.
@@ -87,7 +90,15 @@ async def get_group(call: Call[NoParameters, GroupQuery, None]) -> Response:
     return Response(document | {"nodes": call.node.nodes}, headers={INDEX_HEADER: str(status.applied)})
 
 
+@route(
+    "PUT /v1/members",
+    ADMINS,
+    responses.MembershipResponse,
+    missing="No unassigned node with this name and id is connected.",
+    errors=(409, 421, 422, 504),
+)
 async def change_members(call: Call[NoParameters, NoParameters, Membership]) -> Response:
+    """Change the voters and learners of the group."""
     wanted = call.body
     voters, learners = _members(wanted.voters), _members(wanted.learners)
     index = await administration.change_members(
@@ -96,16 +107,28 @@ async def change_members(call: Call[NoParameters, NoParameters, Membership]) -> 
     return Response({"configuration_index": index}, headers={INDEX_HEADER: str(index)})
 
 
+@route(
+    "POST /v1/leadership",
+    ADMINS,
+    responses.LeadershipResponse,
+    missing="The group has no voter with this name.",
+    errors=(409, 421, 504),
+)
 async def transfer_leadership(call: Call[NoParameters, NoParameters, LeadershipTransfer]) -> Response:
+    """Transfer the leadership to another voter."""
     return Response({"leader": await administration.transfer_leadership(call.group, call.body.to)})
 
 
+@route("POST /v1/snapshot", ADMINS, responses.SnapshotResponse, errors=(504,))
 async def take_snapshot(call: Call[NoParameters, NoParameters, None]) -> Response:
+    """Write a snapshot of this node's state."""
     index = await administration.snapshot(call.group)
     return Response({"index": index}, headers={INDEX_HEADER: str(index)})
 
 
+@route("POST /v1/recovery", ADMINS, responses.RecoveryResponse, errors=(409, 504))
 async def recover(call: Call[NoParameters, NoParameters, Recovery]) -> Response:
+    """Recover from the loss of a majority: continue with this member alone."""
     wanted = call.body
     group, survivor = call.group, Member(wanted.name, int(wanted.id))
     incarnation = await group.recover(survivor, wanted.last_term, wanted.last_index, call.principal.name, wanted.force)

@@ -14,7 +14,7 @@ from orderbook.protocol import responses
 from orderbook.protocol.candles import DAY, INTERVALS
 from orderbook.protocol.fields import NoParameters
 from orderbook.protocol.strict import whole_number
-from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route
+from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, route
 from orderbook.server.api.http.errors import ApiError, invalid
 from orderbook.server.api.http.history_link import HistoryLink
 from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, MARKET_READERS, require
@@ -99,109 +99,6 @@ class AuditQuery(SequencePaging):
     principal: Annotated[f.QueryTrader | None, Field(description="only what this name in a token did")] = None
     event: Annotated[Literal[EVENTS] | None, Field(description="only this kind")] = None  # type: ignore[valid-type]
     trader: Annotated[f.QueryTrader | None, Field(description="only what concerns this trader")] = None
-
-
-async def get_history(call: Call[NoParameters, StatusQuery, None]) -> Response:
-    return await _ask(call, queries.Status())
-
-
-async def list_past_fills(call: Call[NoParameters, PastFillsQuery, None]) -> Response:
-    query, role, trader = call.query, call.principal.role, None
-    if query.own == "true" or query.trader is not None or query.order_id is not None:
-        require(ACCOUNT_READERS, role, call.node.access)
-        trader = call.trader(query.trader)
-    else:
-        _require_index(call)
-    viewer = None if role.reads_everything else call.principal.name if role is Role.WRITER else ""
-    return await _ask(call, queries.Fills(query.page(), viewer, query.pair, trader, query.order_id), query.pair)
-
-
-async def list_aggregates(call: Call[NoParameters, AggregatesQuery, None]) -> Response:
-    _require_index(call)
-    return await _ask(call, queries.Aggregates(call.query.page(), call.query.pair), call.query.pair)
-
-
-async def list_candles(call: Call[NoParameters, CandlesQuery, None]) -> Response:
-    query = call.query
-    page = queries.Page(query.limit, start_ms=query.start_ms, end_ms=query.end_ms)
-    return await _ask(call, queries.Candles(page, query.pair, query.interval), query.pair)
-
-
-async def get_statistics(call: Call[NoParameters, StatisticsQuery, None]) -> Response:
-    query = call.query
-    return await _ask(call, queries.Statistics(query.pair, query.window_ms, query.start_ms), query.pair)
-
-
-async def list_past_orders(call: Call[NoParameters, PastOrdersQuery, None]) -> Response:
-    query, trader = call.query, call.trader(call.query.trader)
-    finished = None if query.finished is None else query.finished == "true"
-    of_lists = query.client_list_id, query.linked == "true"
-    wanted = queries.Orders(query.page(), trader, query.pair, query.id, query.client_order_id, finished, *of_lists)
-    return await _ask(call, wanted, query.pair)
-
-
-async def list_past_transfers(call: Call[NoParameters, PastTransfersQuery, None]) -> Response:
-    query = call.query
-    trader = query.trader if call.principal.role.reads_everything else call.trader(query.trader)
-    return await _ask(call, queries.Transfers(query.page(), trader, query.reference))
-
-
-async def list_audit_records(call: Call[NoParameters, AuditQuery, None]) -> Response:
-    query = call.query
-    return await _ask(call, queries.Audit(query.page(), query.principal, query.event, query.trader))
-
-
-async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: str | None = None) -> Response:
-    """Read the node's state with the requested consistency, and then the history with the same."""
-    parameters: f.ReadQuery = call.query
-    history = history_of(call)
-    if parameters.consistency == "strong" and isinstance(query, queries.Candles | queries.Statistics):
-        await history.clock.advance(call.group)
-    _, index = await call.ask(OrderCount(), parameters)
-    call.check_pair(pair, index)
-    return await ask_history(call, query, index)
-
-
-def history_of(call: Call[NoParameters, Any, None]) -> HistoryLink:
-    if call.node.history is None or call.group.standby_state is not None:
-        raise ApiError(404, "no_history", "this node has no history: history.url is not set, or it is a standby")
-    return call.node.history
-
-
-async def ask_history(call: Call[NoParameters, Any, None], query: queries.Query, index: int) -> Response:
-    """Ask the history. The node must have just read its own state, at ``index``."""
-    parameters: f.ReadQuery = call.query
-    history, state, is_strong = history_of(call), call.group.state, parameters.consistency == "strong"
-    assert state is not None
-    needed = state.last_change_index if isinstance(query, queries.Audit) else state.last_event_index
-    node = queries.NodePosition(index, state.now_ms, needed)
-    min_index = min(index if is_strong else parameters.min_index or 0, node.last_event_index)
-    client = f"{call.principal.name} {getattr(query, 'trader', None) or ''}"  # without tokens, all have one principal
-    client = client if call.principal.role.reads_everything else call.principal.name
-    document = await history.ask(queries.Request(query, call.group.identity.incarnation.hex(), node, min_index, client))
-    answered_at = bytes(document["index"]).decode()
-    if call.principal.token and not call.group.is_online and int(answered_at) > index:
-        raise Unavailable("not_online")  # the entries that this node lacks may revoke the token
-    return Response(document, headers={INDEX_HEADER: answered_at})
-
-
-def _require_index(call: Call[NoParameters, Any, None]) -> None:
-    """Reject bounds that no index serves, except for admins and auditors. A few full scans block the history."""
-    if call.principal.role.reads_everything:
-        return
-    given = [name for name in _BOUNDED_COLUMNS if getattr(call.query, name) is not None]
-    columns = {_BOUNDED_COLUMNS[name] for name in given}
-    if len(columns) > 1:
-        raise invalid([(given[-1], f"can't be combined with {given[0]}; select either by sequence, by id or by time")])
-    if call.query.pair is None and columns - {"sequence"}:
-        raise invalid([(given[0], "requires pair or own=true")])
-
-
-def parse_sequence(text: str | None) -> tuple[int, int] | None:
-    if text is None:
-        return None
-    index, ordinal = text.split(",")
-    return int(index), int(ordinal)
 
 
 # --- responses --------------------------------------------------------------------------------------------------------
@@ -376,36 +273,125 @@ class AuditResponse(FromHistory):
     more: bool
 
 
-def _route(
-    path: str, summary: str, handler: Any, query: Any, response: Any, roles: frozenset[Role] = MARKET_READERS
-) -> Route:
-    missing = "The node has no history, the pair is not defined, or the requested rows are deleted or in a gap."
-    return Route(
-        "GET", f"/v1/history{path}", summary, handler, {200: response}, roles, query_model=query, missing=missing
-    )
+# --- handlers ---------------------------------------------------------------------------------------------------------
+
+_NO_ROWS = "The node has no history, the pair is not defined, or the requested rows are deleted or in a gap."
 
 
-HISTORY_ROUTES = (
-    _route("", "Get the position and the gaps of the history", get_history, StatusQuery, HistoryResponse),
-    _route("/audit", "List the audit trail", list_audit_records, AuditQuery, AuditResponse, AUDITORS),
-    _route("/fills", "List fills of any time", list_past_fills, PastFillsQuery, PastFillsResponse),
-    _route("/aggregates", "List fills by taker and price", list_aggregates, AggregatesQuery, AggregatesResponse),
-    _route("/candles", "List the candles of a pair", list_candles, CandlesQuery, CandlesResponse),
-    _route("/statistics", "Get the figures of the last 24 hours", get_statistics, StatisticsQuery, StatisticsResponse),
-    _route(
-        "/orders",
-        "List all orders of a trader",
-        list_past_orders,
-        PastOrdersQuery,
-        PastOrdersResponse,
-        ACCOUNT_READERS,
-    ),
-    _route(
-        "/transfers",
-        "List transfers",
-        list_past_transfers,
-        PastTransfersQuery,
-        PastTransfersResponse,
-        ACCOUNT_READERS,
-    ),
-)
+@route("GET /v1/history", MARKET_READERS, HistoryResponse, missing=_NO_ROWS)
+async def get_history(call: Call[NoParameters, StatusQuery, None]) -> Response:
+    """Get the position and the gaps of the history."""
+    return await _ask(call, queries.Status())
+
+
+@route("GET /v1/history/fills", MARKET_READERS, PastFillsResponse, missing=_NO_ROWS)
+async def list_past_fills(call: Call[NoParameters, PastFillsQuery, None]) -> Response:
+    """List fills of any time."""
+    query, role, trader = call.query, call.principal.role, None
+    if query.own == "true" or query.trader is not None or query.order_id is not None:
+        require(ACCOUNT_READERS, role, call.node.access)
+        trader = call.trader(query.trader)
+    else:
+        _require_index(call)
+    viewer = None if role.reads_everything else call.principal.name if role is Role.WRITER else ""
+    return await _ask(call, queries.Fills(query.page(), viewer, query.pair, trader, query.order_id), query.pair)
+
+
+@route("GET /v1/history/aggregates", MARKET_READERS, AggregatesResponse, missing=_NO_ROWS)
+async def list_aggregates(call: Call[NoParameters, AggregatesQuery, None]) -> Response:
+    """List fills by taker and price."""
+    _require_index(call)
+    return await _ask(call, queries.Aggregates(call.query.page(), call.query.pair), call.query.pair)
+
+
+@route("GET /v1/history/candles", MARKET_READERS, CandlesResponse, missing=_NO_ROWS)
+async def list_candles(call: Call[NoParameters, CandlesQuery, None]) -> Response:
+    """List the candles of a pair."""
+    query = call.query
+    page = queries.Page(query.limit, start_ms=query.start_ms, end_ms=query.end_ms)
+    return await _ask(call, queries.Candles(page, query.pair, query.interval), query.pair)
+
+
+@route("GET /v1/history/statistics", MARKET_READERS, StatisticsResponse, missing=_NO_ROWS)
+async def get_statistics(call: Call[NoParameters, StatisticsQuery, None]) -> Response:
+    """Get the figures of the last 24 hours."""
+    query = call.query
+    return await _ask(call, queries.Statistics(query.pair, query.window_ms, query.start_ms), query.pair)
+
+
+@route("GET /v1/history/orders", ACCOUNT_READERS, PastOrdersResponse, missing=_NO_ROWS)
+async def list_past_orders(call: Call[NoParameters, PastOrdersQuery, None]) -> Response:
+    """List all orders of a trader."""
+    query, trader = call.query, call.trader(call.query.trader)
+    finished = None if query.finished is None else query.finished == "true"
+    of_lists = query.client_list_id, query.linked == "true"
+    wanted = queries.Orders(query.page(), trader, query.pair, query.id, query.client_order_id, finished, *of_lists)
+    return await _ask(call, wanted, query.pair)
+
+
+@route("GET /v1/history/transfers", ACCOUNT_READERS, PastTransfersResponse, missing=_NO_ROWS)
+async def list_past_transfers(call: Call[NoParameters, PastTransfersQuery, None]) -> Response:
+    """List transfers."""
+    query = call.query
+    trader = query.trader if call.principal.role.reads_everything else call.trader(query.trader)
+    return await _ask(call, queries.Transfers(query.page(), trader, query.reference))
+
+
+@route("GET /v1/history/audit", AUDITORS, AuditResponse, missing=_NO_ROWS)
+async def list_audit_records(call: Call[NoParameters, AuditQuery, None]) -> Response:
+    """List the audit trail."""
+    query = call.query
+    return await _ask(call, queries.Audit(query.page(), query.principal, query.event, query.trader))
+
+
+async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: str | None = None) -> Response:
+    """Read the node's state with the requested consistency, and then the history with the same."""
+    parameters: f.ReadQuery = call.query
+    history = history_of(call)
+    if parameters.consistency == "strong" and isinstance(query, queries.Candles | queries.Statistics):
+        await history.clock.advance(call.group)
+    _, index = await call.ask(OrderCount(), parameters)
+    call.check_pair(pair, index)
+    return await ask_history(call, query, index)
+
+
+def history_of(call: Call[NoParameters, Any, None]) -> HistoryLink:
+    if call.node.history is None or call.group.standby_state is not None:
+        raise ApiError(404, "no_history", "this node has no history: history.url is not set, or it is a standby")
+    return call.node.history
+
+
+async def ask_history(call: Call[NoParameters, Any, None], query: queries.Query, index: int) -> Response:
+    """Ask the history. The node must have just read its own state, at ``index``."""
+    parameters: f.ReadQuery = call.query
+    history, state, is_strong = history_of(call), call.group.state, parameters.consistency == "strong"
+    assert state is not None
+    needed = state.last_change_index if isinstance(query, queries.Audit) else state.last_event_index
+    node = queries.NodePosition(index, state.now_ms, needed)
+    min_index = min(index if is_strong else parameters.min_index or 0, node.last_event_index)
+    client = f"{call.principal.name} {getattr(query, 'trader', None) or ''}"  # without tokens, all have one principal
+    client = client if call.principal.role.reads_everything else call.principal.name
+    document = await history.ask(queries.Request(query, call.group.identity.incarnation.hex(), node, min_index, client))
+    answered_at = bytes(document["index"]).decode()
+    if call.principal.token and not call.group.is_online and int(answered_at) > index:
+        raise Unavailable("not_online")  # the entries that this node lacks may revoke the token
+    return Response(document, headers={INDEX_HEADER: answered_at})
+
+
+def _require_index(call: Call[NoParameters, Any, None]) -> None:
+    """Reject bounds that no index serves, except for admins and auditors. A few full scans block the history."""
+    if call.principal.role.reads_everything:
+        return
+    given = [name for name in _BOUNDED_COLUMNS if getattr(call.query, name) is not None]
+    columns = {_BOUNDED_COLUMNS[name] for name in given}
+    if len(columns) > 1:
+        raise invalid([(given[-1], f"can't be combined with {given[0]}; select either by sequence, by id or by time")])
+    if call.query.pair is None and columns - {"sequence"}:
+        raise invalid([(given[0], "requires pair or own=true")])
+
+
+def parse_sequence(text: str | None) -> tuple[int, int] | None:
+    if text is None:
+        return None
+    index, ordinal = text.split(",")
+    return int(index), int(ordinal)

@@ -12,7 +12,7 @@ from orderbook.book.messages.mailbox_items import PackedItems, unpack_item
 from orderbook.book.reads.event_json import event_json
 from orderbook.protocol import fields as f
 from orderbook.protocol import patterns, responses
-from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, Route, document_of, read_at
+from orderbook.server.api.http.calls import INDEX_HEADER, Call, Response, document_of, read_at, route
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.permissions import ACCOUNT_READERS
 
@@ -76,7 +76,11 @@ class MailboxItemsResponse(f.Document):
     attached_index: Annotated[int, Field(description="log index at which its owner has attached, or 0 without one")]
 
 
+@route(
+    "GET /v1/mailbox_items", ACCOUNT_READERS, MailboxItemsResponse, missing="The trader has no mailbox with this name."
+)
 async def get_items(call: Call[f.NoParameters, ItemsQuery, None]) -> Response:
+    """Get the items of a mailbox."""
     wanted = call.query
     query = PackedItems(call.trader(wanted.trader), wanted.name, wanted.start)
     page, index = await call.ask(query, wanted)
@@ -96,31 +100,10 @@ def _documents(page: MailboxPage, start: int) -> list[dict[str, Any]]:
     return documents
 
 
+@route("GET /v1/mailboxes", ACCOUNT_READERS, MailboxesResponse)
 async def list_mailboxes(call: Call[f.NoParameters, MailboxesQuery, None]) -> Response:
+    """List the mailboxes, which keep the numbers and messages of FIX sessions."""
     named = call.query.trader
     trader = (named or "") if call.principal.role.reads_everything else call.trader(named)
     found, index = await call.ask(Mailboxes(trader), call.query)
     return read_at(index, mailboxes=[*map(document_of, found)])
-
-
-MAILBOX_ROUTES = (
-    Route(
-        "GET",
-        "/v1/mailboxes",
-        "List the mailboxes, which keep the numbers and messages of FIX sessions",
-        list_mailboxes,
-        {200: MailboxesResponse},
-        roles=ACCOUNT_READERS,
-        query_model=MailboxesQuery,
-    ),
-    Route(
-        "GET",
-        "/v1/mailbox_items",
-        "Get the items of a mailbox",
-        get_items,
-        {200: MailboxItemsResponse},
-        roles=ACCOUNT_READERS,
-        query_model=ItemsQuery,
-        missing="The trader has no mailbox with this name.",
-    ),
-)

@@ -9,9 +9,11 @@ from orderbook.book.messages.queries import KeptFills
 from orderbook.book.messages.raw_events import public
 from orderbook.book.reads.visibility import private
 from orderbook.protocol import fields as f
+from orderbook.protocol import responses
 from orderbook.protocol.fields import NoParameters, PairPath, ReadQuery
 from orderbook.server.api.http.access import Grant
-from orderbook.server.api.http.calls import Call, Response, document_of, read_at, unknown_pair
+from orderbook.server.api.http.calls import NO_PAIR, Call, Response, document_of, read_at, route, unknown_pair
+from orderbook.server.api.http.permissions import EVERYONE, MARKET_READERS
 from raftgroup.roles import Role
 from raftgroup.state_machine import RawEvent
 
@@ -26,7 +28,9 @@ class FillsQuery(ReadQuery):
     limit: f.QueryLimit = 1000
 
 
+@route("GET /v1/book/{base}/{quote}", MARKET_READERS, responses.BookResponse, missing=NO_PAIR)
 async def get_book(call: Call[PairPath, BookQuery, None]) -> Response:
+    """Get the best price levels of a pair."""
     pair = call.path.pair
     book, index = await call.ask(TopOfBook(pair, call.query.depth), call.query)
     if book is None:
@@ -34,13 +38,17 @@ async def get_book(call: Call[PairPath, BookQuery, None]) -> Response:
     return read_at(index, pair=pair, bids=book.bids, asks=book.asks)
 
 
+@route("GET /v1/fills", MARKET_READERS, responses.FillsResponse, missing=NO_PAIR)
 async def get_fills(call: Call[NoParameters, FillsQuery, None]) -> Response:
-    """Return the latest fills. The group keeps a fixed number for each pair."""
+    """List the latest fills.
+
+    The group keeps a fixed number for each pair.
+    """
     query = call.query
     since = None
     if query.since is not None:
-        after, place = query.since.split(",")
-        since = (int(after), int(place))
+        after, ordinal = query.since.split(",")
+        since = (int(after), int(ordinal))
     found, at = await call.ask(KeptFills(query.pair, since), query)
     call.check_pair(query.pair, at)
     some = found.fills[: query.limit] if since is not None else found.fills[-query.limit :]
@@ -48,7 +56,9 @@ async def get_fills(call: Call[NoParameters, FillsQuery, None]) -> Response:
     return read_at(at, fills=fills, more=len(found.fills) > len(some), gap=found.gap)
 
 
+@route("GET /v1/pairs", EVERYONE, responses.PairsResponse)
 async def list_pairs(call: Call[NoParameters, ReadQuery, None]) -> Response:
+    """List all pairs."""
     pairs, index = await call.ask(Pairs(), call.query)
     halted = call.group.machine.query(Limits()).halted  # the same state, because nothing was awaited
     assets = call.group.machine.query(Assets())

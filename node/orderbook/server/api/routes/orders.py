@@ -22,22 +22,27 @@ from orderbook.book import (
 )
 from orderbook.book.messages.constants import MAX_INTEGER
 from orderbook.protocol import fields as f
+from orderbook.protocol import responses
 from orderbook.protocol.fields import NoParameters, TraderQuery
 from orderbook.server.api.http.calls import (
     INDEX_HEADER,
+    NO_PAIR,
     Call,
     Outcomes,
     Response,
     document_of,
     read_at,
     rejection_of,
+    route,
 )
 from orderbook.server.api.http.command_bodies import body_of
 from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.permissions import ACCOUNT_READERS, TRADERS
 from orderbook.server.api.routes.commands import executed
 
 MAX_ORDERS = 4096
 _ORDERS_A_TURN = 1000
+_NO_ORDER = "The order is neither open nor among the finished orders that are kept."
 
 
 NewOrder: Any = body_of(Order)
@@ -85,8 +90,9 @@ class CancelOfClientOrder(CancelOf, ClientOrder):
     pass
 
 
-async def place_orders(call: Call[NoParameters, NoParameters, NewOrder | list[NewOrder]]) -> Response:
-    """Place an order or a list of orders.
+@route("POST /v1/orders", TRADERS, {200: responses.OrderResults, 201: responses.OrderExecuted}, keyed=True)
+async def place_orders(call: Call[NoParameters, NoParameters, NewOrder | NewOrders]) -> Response:
+    """Place an order, or a list of up to 4096 orders as one batch.
 
     A single order that is rejected gets status 422. A list always gets status 200 and a result for each order.
     """
@@ -99,13 +105,17 @@ async def place_orders(call: Call[NoParameters, NoParameters, NewOrder | list[Ne
     return Response(executed(outcomes, order_id=_order_id(outcomes, 0)), 201, outcomes.headers)
 
 
+@route("POST /v1/oco_orders", TRADERS, {201: responses.OcoExecuted}, keyed=True)
 async def place_oco(call: Call[NoParameters, NoParameters, NewOco]) -> Response:
+    """Place a limit order and a stop, of which one cancels the other."""
     outcomes = await call.run_one(call.body)
     stop, limit = (event[2] for event, _ in outcomes.by_command[0] if event[0] == EventKind.ACCEPTED)
     return Response(executed(outcomes, order_id=limit, stop_order_id=stop), 201, outcomes.headers)
 
 
+@route("DELETE /v1/orders", TRADERS, responses.AllCancelled, keyed=True)
 async def cancel_all(call: Call[NoParameters, CancelAllOf, None]) -> Response:
+    """Cancel all orders of a trader, optionally only in one pair."""
     outcomes = await call.run_one(CancelAll(call.query.trader or "", call.query.pair))
     done = outcomes.find(EventKind.CANCELLED_ALL)
     assert done is not None  # the command was not rejected
@@ -113,7 +123,9 @@ async def cancel_all(call: Call[NoParameters, CancelAllOf, None]) -> Response:
     return Response(executed(outcomes, orders=result["orders"], more=result["more"]), headers=outcomes.headers)
 
 
+@route("GET /v1/orders", ACCOUNT_READERS, responses.OrdersResponse, missing=NO_PAIR)
 async def list_orders(call: Call[NoParameters, OrdersQuery, None]) -> Response:
+    """List the open orders and waiting stops of a trader."""
     query = call.query
     after = None
     if query.after is not None:
@@ -125,35 +137,49 @@ async def list_orders(call: Call[NoParameters, OrdersQuery, None]) -> Response:
     return read_at(index, orders=await _orders(call, found[: query.limit]), more=len(found) > query.limit)
 
 
+@route("GET /v1/finished_orders", ACCOUNT_READERS, responses.FinishedOrdersResponse, missing=NO_PAIR)
 async def list_finished_orders(call: Call[NoParameters, FinishedQuery, None]) -> Response:
+    """List the last finished orders of a trader."""
     query = call.query
     found, index = await call.ask(FinishedOrders(call.trader(query.trader), query.pair, query.limit + 1), query)
     call.check_pair(query.pair, index)
     return read_at(index, orders=await _orders(call, found[: query.limit]), more=len(found) > query.limit)
 
 
+@route("GET /v1/orders/{id}", ACCOUNT_READERS, responses.OrderResponse, missing=_NO_ORDER)
 async def get_order(call: Call[OrderPath, TraderQuery, None]) -> Response:
+    """Get an open or finished order."""
     of_any_trader = call.principal.role.reads_everything and call.query.trader is None
     return await _find(call, call.path.id, "" if of_any_trader else call.trader(call.query.trader))
 
 
+@route("GET /v1/client_order", ACCOUNT_READERS, responses.OrderResponse, missing=_NO_ORDER)
 async def get_client_order(call: Call[NoParameters, ClientOrderQuery, None]) -> Response:
+    """Get an open or finished order by its client order id."""
     return await _find(call, call.query.id, call.trader(call.query.trader))
 
 
+@route("PATCH /v1/orders/{id}", TRADERS, responses.OrderExecuted, keyed=True)
 async def amend_order(call: Call[OrderPath, NoParameters, Amendment]) -> Response:
+    """Change the price or the total quantity of an order."""
     return await _change(call, call.body.command(id=call.path.id))
 
 
+@route("PATCH /v1/client_order", TRADERS, responses.OrderExecuted, keyed=True)
 async def amend_client_order(call: Call[NoParameters, ClientOrder, Amendment]) -> Response:
+    """Amend an order by its client order id."""
     return await _change(call, call.body.command(id=call.query.id))
 
 
+@route("DELETE /v1/orders/{id}", TRADERS, responses.OrderExecuted, keyed=True)
 async def cancel_order(call: Call[OrderPath, CancelOf, None]) -> Response:
+    """Cancel an order, or a part of its quantity."""
     return await _change(call, call.query.command(call.path.id))
 
 
+@route("DELETE /v1/client_order", TRADERS, responses.OrderExecuted, keyed=True)
 async def cancel_client_order(call: Call[NoParameters, CancelOfClientOrder, None]) -> Response:
+    """Cancel an order by its client order id."""
     return await _change(call, call.query.command(call.query.id))
 
 
@@ -193,6 +219,6 @@ async def _orders(call: Call[Any, Any, Any], orders: list[OrderState[int]]) -> l
     documents: list[dict[str, Any]] = []
     for start in range(0, len(orders), _ORDERS_A_TURN):
         if start:
-            await call.node.turns.turn(call.principal.name)
+            await call.node.scheduler.turn(call.principal.name)
         documents += map(document_of, orders[start : start + _ORDERS_A_TURN])
     return documents

@@ -14,7 +14,7 @@ from orderbook.protocol.fields import NoParameters
 from orderbook.protocol.periods import Period, local_time
 from orderbook.protocol.reports import Report, Statement
 from orderbook.protocol.strict import whole_number
-from orderbook.server.api.http.calls import Call, Response, Route
+from orderbook.server.api.http.calls import Call, Response, route
 from orderbook.server.api.http.errors import ApiError, invalid
 from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS
 from orderbook.server.api.routes.history import ask_history, history_of, parse_sequence
@@ -40,7 +40,14 @@ class StatementQuery(PeriodQuery):
     before: Annotated[f.QuerySequence | None, Field(description="for later pages: `closing_index` + 1,0")] = None
 
 
+@route(
+    "GET /v1/history/statement",
+    ACCOUNT_READERS,
+    Statement,
+    missing="The node has no history, or the group has no accounts.",
+)
 async def get_statement(call: Call[NoParameters, StatementQuery, None]) -> Response:
+    """Get the balances of a trader in a period, and their changes."""
     query, trader = call.query, call.trader(call.query.trader)
     fields, index = await _read_group(call, trader)
     if call.group.machine.query(Assets()) is None:
@@ -49,7 +56,9 @@ async def get_statement(call: Call[NoParameters, StatementQuery, None]) -> Respo
     return await _answer(call, queries.Statement(**fields, trader=trader, page=page), index)
 
 
+@route("GET /v1/history/report", AUDITORS, Report, missing="The node has no history.")
 async def get_report(call: Call[NoParameters, PeriodQuery, None]) -> Response:
+    """Get the volume, the fees and the supply of a period."""
     fields, index = await _read_group(call, FEE_ACCOUNT)
     supply = {asset.asset: asset.supply for asset in call.group.machine.query(Assets()) or ()}
     return await _answer(call, queries.Report(**fields, supply=supply), index)
@@ -82,27 +91,3 @@ async def _answer(call: Call[NoParameters, Any, None], query: queries.Statement 
     if not query.as_csv:
         return response
     return Response({}, headers=response.headers, csv=msgspec.json.decode(response.document["csv"], type=str))
-
-
-REPORT_ROUTES = (
-    Route(
-        "GET",
-        "/v1/history/statement",
-        "Get the balances of a trader in a period, and their changes",
-        get_statement,
-        {200: Statement},
-        roles=ACCOUNT_READERS,
-        query_model=StatementQuery,
-        missing="The node has no history, or the group has no accounts.",
-    ),
-    Route(
-        "GET",
-        "/v1/history/report",
-        "Get the volume, the fees and the supply of a period",
-        get_report,
-        {200: Report},
-        roles=AUDITORS,
-        query_model=PeriodQuery,
-        missing="The node has no history.",
-    ),
-)

@@ -12,7 +12,7 @@ from orderbook.book.messages.queries import MAX_PAGE, ORDER_CURSOR, TraderView
 from orderbook.protocol import fields as f
 from orderbook.protocol import responses
 from orderbook.protocol.strict import whole_number
-from orderbook.server.api.http.calls import Call, Response, Route, document_of, read_at
+from orderbook.server.api.http.calls import NO_ACCOUNTS, NO_PAIR, Call, Response, document_of, read_at, route
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, WALLETS
 from orderbook.server.api.routes.accounts import ask_accounts
@@ -78,14 +78,18 @@ class OpenOrdersResponse(f.Document):
     next: _Next
 
 
+@route("GET /v1/account", ACCOUNT_READERS | WALLETS, AccountResponse, missing=NO_ACCOUNTS)
 async def get_account(call: Call[f.NoParameters, f.TraderQuery, None]) -> Response:
+    """Find out whether a trader has an account."""
     named = call.query.trader
     trader = named if named and call.principal.role is Role.SERVICE else call.trader(named)
     has_account, index = await ask_accounts(call, HasAccount(trader))
     return read_at(index, trader=trader, has_account=has_account)
 
 
+@route("GET /v1/traders", AUDITORS, TradersResponse, missing="The asset is not defined.")
 async def list_traders(call: Call[f.NoParameters, TradersQuery, None]) -> Response:
+    """List the traders with their balances and suspensions."""
     wanted = call.query
     query = Traders(wanted.prefix, wanted.suspended == "true", wanted.asset, wanted.limit, wanted.after or "")
     page, index = await _ask(call, query)
@@ -94,7 +98,9 @@ async def list_traders(call: Call[f.NoParameters, TradersQuery, None]) -> Respon
     return read_at(index, traders=[*map(_trader_document, page.rows)], next=page.next)
 
 
+@route("GET /v1/open_orders", AUDITORS, OpenOrdersResponse, missing=NO_PAIR)
 async def list_open_orders(call: Call[f.NoParameters, OpenOrdersQuery, None]) -> Response:
+    """List the open orders and waiting stops of all traders."""
     wanted = call.query
     page, index = await _ask(call, OpenOrders(wanted.prefix, wanted.pair, wanted.limit, wanted.after or ""))
     call.check_pair(wanted.pair, index)
@@ -110,40 +116,6 @@ async def _ask(call: Call[Any, Any, Any], query: Traders | OpenOrders) -> QueryR
     """Return a page. While the book is sorting new names, other requests run between its steps."""
     page, index = await call.ask(query, call.query)
     while page.next == query.after:
-        await call.node.turns.turn(call.principal.name)
+        await call.node.scheduler.turn(call.principal.name)
         page, index = await call.group.query(query, Consistency.WEAK, min_index=index)
     return QueryResult(page, index)
-
-
-TRADER_ROUTES = (
-    Route(
-        "GET",
-        "/v1/account",
-        "Find out whether a trader has an account",
-        get_account,
-        {200: AccountResponse},
-        roles=ACCOUNT_READERS | WALLETS,
-        query_model=f.TraderQuery,
-        missing="The group has no accounts.",
-    ),
-    Route(
-        "GET",
-        "/v1/traders",
-        "List the traders with their balances and suspensions",
-        list_traders,
-        {200: TradersResponse},
-        roles=AUDITORS,
-        query_model=TradersQuery,
-        missing="The asset is not defined.",
-    ),
-    Route(
-        "GET",
-        "/v1/open_orders",
-        "List the open orders and waiting stops of all traders",
-        list_open_orders,
-        {200: OpenOrdersResponse},
-        roles=AUDITORS,
-        query_model=OpenOrdersQuery,
-        missing="The pair is not defined.",
-    ),
-)

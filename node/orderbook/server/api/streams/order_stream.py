@@ -15,7 +15,7 @@ from aiohttp import WSMsgType, web
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.protocol.order_frames import MAX_REQUEST_BYTES, SUBPROTOCOL
 from orderbook.server.api.http.errors import ApiError
-from orderbook.server.api.http.scheduler import RequestTurns
+from orderbook.server.api.http.scheduler import RequestScheduler
 from orderbook.server.api.streams.order_stream_json import JSON
 from orderbook.server.api.streams.websockets import ClientSockets, WebSocketConnection
 from orderbook.server.orders.entry import MSGPACK, OrderEntry, OrderStreamStatistics
@@ -37,7 +37,7 @@ def order_stream(
     sockets: ClientSockets,
     max_queued_bytes: int,
     statistics: OrderStreamStatistics,
-    turns: RequestTurns,
+    scheduler: RequestScheduler,
 ) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     readers = MailboxReaders(group)
 
@@ -60,7 +60,7 @@ def order_stream(
         try:
             with sockets.opened(connection, grant):
                 # A separate task, because otherwise each message would resume all the coroutines that await this one.
-                await asyncio.create_task(_read(socket, entry, connection, turns, text=is_text))
+                await asyncio.create_task(_read(socket, entry, connection, scheduler, text=is_text))
         finally:
             statistics.open -= 1
             entry.close()
@@ -75,7 +75,7 @@ async def _read(
     socket: AcceptedSocket,
     entry: OrderEntry,
     connection: WebSocketConnection,
-    turns: RequestTurns,
+    scheduler: RequestScheduler,
     *,
     text: bool,
 ) -> None:
@@ -95,8 +95,8 @@ async def _read(
             used += overhead + len(data)
             if used > BYTES_A_TURN:
                 used = 0
-                if len(data) > BYTES_A_TURN or not turns.skip(connection.principal):
-                    await turns.turn(connection.principal)
+                if len(data) > BYTES_A_TURN or not scheduler.skip(connection.principal):
+                    await scheduler.turn(connection.principal)
             if connection.reason is None:  # otherwise its grant may have ended
                 entry.on_message(data)
         elif kind in CLOSED_TYPES:

@@ -19,7 +19,7 @@ from raftgroup.runtime import Runtime
 _Waiting = tuple[Request, asyncio.Future[reader.Document]]
 
 
-class QueryTurns:
+class QueryScheduler:
     def __init__(self, runtime: Runtime, database: Database) -> None:
         self._runtime = runtime
         self._database = database
