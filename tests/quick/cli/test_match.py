@@ -181,7 +181,8 @@ def test_expired_orders_are_reported_also_by_a_line_with_a_new_pair(tmp_path: Pa
 
 def test_a_time_may_be_null_and_a_text_may_have_a_colon(tmp_path: Path) -> None:
     events, _ = match(tmp_path, place(t=None, client_order_id="a:b"))
-    assert [event["event"] for event in events] == ["accepted"]
+    assert [event["event"] for event in events] == ["accepted", "report"]
+    assert events[1]["client_order_id"] == "a:b"
 
 
 def test_time_does_not_go_back(tmp_path: Path) -> None:

@@ -24,13 +24,13 @@ RESTRICTIONS = {"tokens_revoked", "rejected token_revoked", "rejected withdrawal
 LISTINGS = {"pair_delisted", "pair_revised"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
 }
-TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted"}  # see the tests below
+TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted"}  # these depend on the seed; see the tests below
 
 
 @pytest.mark.timeout(900)
 def test_random_streams_have_the_same_results_and_reach_every_event_and_reason() -> None:
     seen = run_streams(range(len(MAGNITUDES)), 450)
-    assert EVENT_NAMES - set(seen) == NEED_LARGE_BOOKS | TOO_RARE
+    assert EVENT_NAMES - set(seen) - TOO_RARE == NEED_LARGE_BOOKS
     assert seen["fill"] > 5_000
     assert seen["report triggered"] > 500
     assert [name for name in HARD_STATES if seen[name] < 10] == []

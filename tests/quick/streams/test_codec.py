@@ -58,10 +58,10 @@ def test_nested_types_are_decoded():
         st.integers(0, 1 << 62),
         st.text(max_size=20),
         st.sampled_from(list(OrderType)),
-        st.sampled_from(list(TimeInForce)),
-        st.one_of(st.none(), st.integers(0, 1 << 62)),
-        st.booleans(),
-        st.sampled_from(list(SelfTrade)),
+        time_in_force=st.sampled_from(list(TimeInForce)),
+        expires=st.one_of(st.none(), st.integers(0, 1 << 62)),
+        post_only=st.booleans(),
+        self_trade=st.sampled_from(list(SelfTrade)),
     )
 )
 def test_every_order_is_decoded(order):
