@@ -31,7 +31,7 @@ from orderbook.book import (
     Withdrawals,
     typed,
 )
-from orderbook.book.messages.codec import pack_batch_of_one
+from orderbook.book.messages.codec import pack_batch
 from orderbook.book.messages.constants import MAX_EXPIRY
 from orderbook.book.messages.raw_events import FIRST_FIELD
 from orderbook.book.reads.visibility import private
@@ -163,7 +163,7 @@ class _Engine:
         if key is not None:
             return _ready(results_of(self._once(commands[0], checked_key(key)), 1))
         batches = [commands[start : start + BATCH_COMMANDS] for start in range(0, len(commands), BATCH_COMMANDS)]
-        bodies = [(self.machine.encode(batch), len(batch)) for batch in batches]
+        bodies = [(pack_batch(batch), len(batch)) for batch in batches]
         return _ready([result for body, count in bodies for result in results_of(self._apply(body, count), count)])
 
     async def settle(self) -> None:
@@ -196,7 +196,7 @@ class _Engine:
         return self.now_ms
 
     def _once(self, command: Command, key: str) -> BatchAnswer:
-        body = pack_batch_of_one(command)
+        body = pack_batch([command])
         if key not in self._keys:
             self._keys[key] = body, self._apply(body, 1)
         first, answer = self._keys[key]

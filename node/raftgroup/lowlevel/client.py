@@ -4,6 +4,7 @@ Servers use these names too. This module loads neither Raft nor storage, so it a
 """
 
 from raftgroup.network.addresses import is_address, join_address
+from raftgroup.network.admission import Location
 from raftgroup.network.sockets import CLOSED_TYPES, AcceptedSocket, DialledSocket, websocket_frame, write_now
 from raftgroup.network.tls import (
     PEER_NAME,
@@ -34,9 +35,9 @@ from raftgroup.streams.when import StreamWhen
 
 __all__ = [
     "AcceptedSocket", "Answered", "CLIENT_TYPES", "CLOSED_TYPES", "DialledSocket", "EntryType", "GroupError",
-    "JOINED_BODY_BYTES", "MAX_BODY_BYTES", "MAX_COMMANDS", "MAX_KEY_BYTES", "NotBootstrapped", "Opened", "Outcome",
-    "OutcomeUnknown", "PEER_NAME", "Proposal", "ReplaceableContext", "Request", "RequestRejected", "Result",
-    "SessionClient", "SessionLost", "StreamWhen", "Unavailable", "UnknownFormat", "client_listener_context",
-    "describe_tls_error", "is_address", "is_key", "join_address", "peer_client_context", "peer_problem",
-    "peer_server_context", "tls_failure", "try_handshake", "websocket_frame", "write_now",
+    "JOINED_BODY_BYTES", "Location", "MAX_BODY_BYTES", "MAX_COMMANDS", "MAX_KEY_BYTES", "NotBootstrapped", "Opened",
+    "Outcome", "OutcomeUnknown", "PEER_NAME", "Proposal", "ReplaceableContext", "Request", "RequestRejected",
+    "Result", "SessionClient", "SessionLost", "StreamWhen", "Unavailable", "UnknownFormat",
+    "client_listener_context", "describe_tls_error", "is_address", "is_key", "join_address", "peer_client_context",
+    "peer_problem", "peer_server_context", "tls_failure", "try_handshake", "websocket_frame", "write_now",
 ]  # fmt: skip

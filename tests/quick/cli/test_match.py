@@ -185,6 +185,12 @@ def test_a_time_may_be_null_and_a_text_may_have_a_colon(tmp_path: Path) -> None:
     assert events[1]["client_order_id"] == "a:b"
 
 
+@pytest.mark.parametrize("op", ["halt_pair", "resume_pair", "delist_pair"])
+def test_only_an_order_defines_its_pair(tmp_path: Path, op: str) -> None:
+    events, book = match(tmp_path, json.dumps({"op": op, "pair": "ETH/USDT"}))
+    assert (rejections(events), book) == ([(1, "unknown_pair")], {})
+
+
 def test_time_does_not_go_back(tmp_path: Path) -> None:
     lines = [place(id=1, t=2), place(id=2, t=1, tif="gtd", expires=1500)]
     events, _ = match(tmp_path, "\n".join(lines))

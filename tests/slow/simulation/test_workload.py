@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from orderbook.book import RejectReason
-from orderbook.book.messages import commands as all_commands
+from orderbook.book.messages.commands import COMMANDS
 from raftgroup.sessions.envelope import EntryType
 from support.book.event_invariants import EVENT_NAMES
 from support.simulation.client import Status, WriteMode
@@ -47,7 +47,16 @@ DELISTING = {  # it would end the trading of a world; the streams of support/boo
     *(f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision")),
 }
 MAILBOXES = {  # the simulator of FIX sessions and the streams of support/book have them
-    *("ReportOrder", "report status", "mailbox_changed", "mailbox_dropped"),
+    *(
+        "Attach",
+        "Deliver",
+        "Append",
+        "DropMailbox",
+        "ReportOrder",
+        "report status",
+        "mailbox_changed",
+        "mailbox_dropped",
+    ),
     *(f"rejected {reason}" for reason in RejectReason if "mailbox" in reason),
     *(f"rejected {reason}" for reason in ("reset_required", "number_too_low", "wrong_number", "not_attached")),
 }
@@ -87,7 +96,7 @@ def _worlds() -> Iterator[World]:
 
 
 def _wanted() -> set[object]:
-    names = {name for name, each in vars(all_commands).items() if hasattr(each, "encoded")} - {"Command", "PlaceOrder"}
+    names = {kind.__name__ for kind in COMMANDS.values()} - {"PlaceOrder"}
     modes = {(mode, Status.REFUSED if mode is WriteMode.REUSED_KEY else Status.ANSWERED) for mode in WriteMode}
     kept_out = {EntryType.RECOVERY, EntryType.SET_MACHINE_VERSION}  # these need other shapes
     kept_out |= {EntryType.ARCHIVE_CUT, EntryType.ARCHIVED, EntryType.RESTORED}  # see test_archive

@@ -6,7 +6,7 @@ The client encodes the body, and it stays encoded until ``OrderBook.apply`` read
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import msgpack
@@ -47,9 +47,10 @@ def pack_command(row: tuple[Any, ...]) -> bytes:
     return packed
 
 
-def pack_batch_of_one(command: Command) -> bytes:
-    """Encode a batch with one command. Raises the errors of ``pack_command``."""
-    return b"\x91" + pack_command(command.encoded())
+def pack_batch(commands: Sequence[Command]) -> bytes:
+    """Encode a batch as a client does. Raises the errors of ``pack_command``."""
+    header: bytes = msgpack.Packer(buf_size=8).pack_array_header(len(commands))
+    return header + b"".join([pack_command(command.encoded()) for command in commands])
 
 
 def holds_commands(body: bytes, count: int) -> bool:

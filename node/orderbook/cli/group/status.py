@@ -15,7 +15,7 @@ from orderbook.cli.framework.tables import PlainTable, print_json, printable, sh
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import GroupError
 from orderbook.installation import INTERPRETED
-from raftgroup.lowlevel.network import Location
+from raftgroup.lowlevel.client import Location
 
 NORMAL_DRIFT_MS = 1_000  # between the times of two leaders: each is within 500 ms of the median of the clocks
 FILLING = 0.6  # the threshold of the alert OrderBookFilling

@@ -35,7 +35,7 @@ from typing import IO, Any, get_args, get_origin
 
 from orderbook.book import to_json
 from orderbook.book.messages import constants as c
-from orderbook.book.messages.commands import COMMANDS, Command, Order, PairSpec, record_of
+from orderbook.book.messages.commands import COMMANDS, Command, Order, PairSpec, PlaceOco, PlaceOrder, record_of
 from orderbook.book.messages.enums import CodedEnum
 from orderbook.book.messages.field_types import DeclaredField, choices, fields_of
 from orderbook.cli.framework.output import STANDARD, open_text_output
@@ -65,7 +65,7 @@ class FileFormat(StrEnum):
 
 
 def read_pairs(file: Path, instruments: Path | None, format: FileFormat) -> list[PairSpec] | None:
-    """Return the pairs to define before the first command, or None to define each one when a command names it.
+    """Return the pairs to define before the first command, or None to define each one when an order names it.
 
     Raises OSError, and ValueError if the instruments file is invalid.
     """
@@ -135,7 +135,8 @@ def read_json_lines(lines: Iterable[bytes]) -> Iterator[Line]:
             time_ms, command = _milliseconds(document.pop("t", None)), _command(document)
         except ValueError as error:
             raise InvalidLine(number, str(error)) from error
-        pair = getattr(getattr(command, "order", command), "pair", None)
+        # Only an order defines its pair. Otherwise a halt of a mistyped pair would create that pair, and succeed.
+        pair = command.order.pair if isinstance(command, PlaceOrder | PlaceOco) else None
         yield Line(number, time_ms, command.encoded(), pair if pair and type(pair) is str else None)
 
 
@@ -159,7 +160,7 @@ def _milliseconds(seconds: Any) -> int | None:
     """Raises ValueError."""
     if seconds is None:
         return None
-    if type(seconds) not in (int, float) or not math.isfinite(seconds) or seconds < 0:
+    if type(seconds) not in (int, float) or not 0 <= seconds < math.inf:
         raise ValueError(f'"t" must be a number of seconds from 0 on, not {seconds!r:.40}')
     return min(milliseconds(seconds), c.MAX_INTEGER)
 

@@ -37,7 +37,7 @@ class EntryContext(ApplyContext):
 
 
 class Matcher:
-    """Executes lines in order. If ``pairs`` is None, a pair is defined by the first line that names it."""
+    """Executes lines in order. If ``pairs`` is None, a pair is defined by the first order that names it."""
 
     def __init__(self, pairs: Iterable[PairSpec] | None) -> None:
         self.book = OrderBook()

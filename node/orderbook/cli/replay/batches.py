@@ -4,7 +4,7 @@ A resumed replay must send exactly the same batches as the interrupted one. Ther
 on ``BatchLimits``, never on timing.
 
 If the pairs are known beforehand, the first batch is a preamble that defines them. Otherwise each pair is defined just
-before the line that first names it. Defining a pair that the group has, or has delisted, changes nothing. These
+before the first order that names it. Defining a pair that the group has, or has delisted, changes nothing. These
 commands also have numbers in the session, but no line.
 """
 

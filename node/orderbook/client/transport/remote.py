@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 
 import aiohttp
 
-from orderbook.book import Command, CommandResult, Fills, FinishedOrders, OpenOrders, Orders
-from orderbook.book.messages.codec import pack_batch_of_one
+from orderbook.book import CancelAll, CancelOrder, Command, CommandResult, Fills, FinishedOrders, OpenOrders, Orders
+from orderbook.book.messages.codec import pack_batch
 from orderbook.client import routes
 from orderbook.client.backend import Consistency, Start
 from orderbook.client.credentials import ClientCredentials
@@ -97,7 +97,8 @@ class Remote:
 
     def submit(self, commands: Sequence[Command], key: str | None) -> Awaitable[list[CommandResult[int]]]:
         if key is not None:
-            return self._execute_with_key(pack_batch_of_one(commands[0]), key)
+            method = "DELETE" if isinstance(commands[0], CancelOrder | CancelAll) else "POST"  # a node prefers cancels
+            return self._execute_with_key(method, pack_batch(commands[:1]), key)
         return self.batches().submit(commands)
 
     def batches(self) -> Batches:
@@ -241,8 +242,8 @@ class Remote:
     def _longest_wait(self) -> float:
         return max(self.settings.timeout, self.settings.attempt_timeout)
 
-    async def _execute_with_key(self, body: bytes, key: str) -> list[CommandResult[int]]:
-        answer = await self.connection.call("POST", "/v1/commands", body=body, key=key)
+    async def _execute_with_key(self, method: str, body: bytes, key: str) -> list[CommandResult[int]]:
+        answer = await self.connection.call(method, "/v1/commands", body=body, key=key)
         with self._connection.reading(OutcomeUnknown):
             return [routes.result_of(answer)]
 

@@ -24,6 +24,7 @@ from orderbook.book.messages.commands import COMMANDS, TRADERS, record_of
 from orderbook.book.messages.field_types import DeclaredField, Unit, choices, fields_of
 from orderbook.cli.match.files import read_json_lines
 from orderbook.cli.match.matcher import Matcher
+from orderbook.client.transport.http import HttpConnection
 from orderbook.server.api.application import client_application
 from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
@@ -233,6 +234,9 @@ async def test_an_encoded_command_has_the_roles_and_the_effects_of_its_route(alo
     admin, trader = minter.header("admin", "root"), minter.header("trader", "eve")
     try:
         await http.call("POST", "/v1/commands", expect=403, **encoded(book.Suspend("bob"), **trader))
+        await http.call("DELETE", "/v1/commands", expect=400, **encoded(book.Suspend("bob"), **admin))
+        for role in ("observer", "auditor"):
+            await http.call("POST", "/v1/commands", expect=403, **encoded(book.CancelAll(), **minter.header(role, "o")))
         commands = (book.Suspend("bob"), book.Revoke("bob"), book.Reinstate("bob"), DEPOSITS[0])
         answers = [(await http.call("POST", "/v1/commands", **encoded(each, **admin))).document for each in commands]
         assert hurried == [answer["index"] for answer in answers[:2]]
@@ -241,3 +245,25 @@ async def test_an_encoded_command_has_the_roles_and_the_effects_of_its_route(alo
         assert [event["event"] for event in needs_session.document["events"]] == ["rejected"]
     finally:
         await http.close()
+
+
+async def test_a_cancel_with_a_key_uses_the_method_that_a_node_prefers(
+    http: CheckedClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    methods, call = [], HttpConnection.call
+
+    async def recording(connection: HttpConnection, method: str, path: str, **options: Any) -> Any:
+        methods.extend([method] if path == "/v1/commands" else [])
+        return await call(connection, method, path, **options)
+
+    monkeypatch.setattr(HttpConnection, "call", recording)
+    async with AsyncClient(str(http.client.make_url(""))) as client:
+        for number, command in enumerate((book.CancelOrder(1), book.CancelAll(), book.Resume())):
+            await client.execute(command, key=f"key-{number}")
+    assert methods == ["DELETE", "DELETE", "POST"]
+
+
+@pytest.mark.parametrize("key", [None, "a"])
+def test_an_exchange_refuses_a_command_that_a_client_cannot_encode(key: str | None) -> None:
+    with pytest.raises(ValueError, match="at most 2048 bytes"):
+        Exchange().execute(book.CancelOrder("x" * 5000), key=key)

@@ -90,7 +90,8 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         await use_mailboxes(members.groups["spot"], http)
         await http.call("POST", "/v1/cancel_all_after", {"timeout_ms": 0})
         encoded = {"data": encode_commands([CancelOrder(1)]), "headers": {"Content-Type": "application/msgpack"}}
-        await http.call("POST", "/v1/commands", **encoded)
+        for method in ("POST", "DELETE"):
+            await http.call(method, "/v1/commands", **encoded)
         await http.call("POST", "/v1/suspend", {"trader": "bob"})
         await http.call("POST", "/v1/reinstate", {"trader": "bob"})
         await http.call("POST", "/v1/accounts/close", {"trader": "eve"})

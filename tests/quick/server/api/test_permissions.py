@@ -17,7 +17,7 @@ from support.server.tokens import Minter
 
 # An admin may use all routes and commands, in addition to the roles in the keys.
 ROUTES = {
-    "observer trader wallet auditor": "GET group, GET pairs, GET streams/orders",  # the last checks each request
+    "observer trader wallet auditor": "GET group, GET pairs, GET streams/orders, POST commands",  # two check commands
     "observer trader auditor": """
         GET book/{base}/{quote}, GET fills, GET streams/book, GET streams/fills, GET streams/events,
         GET history, GET history/fills, GET history/aggregates, GET history/candles, GET history/statistics,
@@ -31,9 +31,8 @@ ROUTES = {
     "auditor": "GET invariants, GET traders, GET open_orders, GET history/audit, GET history/report",
     "trader": """
         POST orders, DELETE orders, PATCH orders/{id}, DELETE orders/{id}, PATCH client_order, DELETE client_order,
-        POST oco_orders, POST cancel_all_after,
+        POST oco_orders, POST cancel_all_after, DELETE commands,
     """,
-    "trader wallet": "POST commands",  # it checks the role of each command
     "wallet": "POST deposits, POST withdrawals, POST withdrawals/settle, POST withdrawals/void, POST moves",
     "": """
         POST assets, POST pairs, PATCH pairs/{base}/{quote}, POST pairs/{base}/{quote}/halt,

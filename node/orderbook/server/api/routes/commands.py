@@ -5,7 +5,8 @@ from its path and the other fields from its body, executes the command, and retu
 their own in ``orders``, because their responses contain more.
 
 ``POST /v1/commands`` takes the bytes that a client would send on the order stream. The Python client uses it for a
-command with an idempotency key. Only the engine validates these bytes, so the key never changes the result.
+command with an idempotency key. Only the engine validates the values in these bytes, so the key does not change how
+they are rejected. A role that may not send the command gets status 403, as on the command's own route.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import Any
 
 from msgspec.structs import fields
 
-from orderbook.book import Command, EventKind, to_json
+from orderbook.book import CancelAll, CancelOrder, Command, EventKind, to_json
 from orderbook.book.messages.codec import decode_commands, pack_command
 from orderbook.book.messages.commands import COMMANDS, TRADERS, WALLETS, Declaration
 from orderbook.protocol import responses
@@ -22,7 +23,7 @@ from orderbook.protocol.fields import NoParameters, PairPath
 from orderbook.server.api.http.calls import Call, Outcomes, Response, Route, route, summary_of
 from orderbook.server.api.http.command_bodies import body_of
 from orderbook.server.api.http.errors import ApiError, invalid
-from orderbook.server.api.http.permissions import require
+from orderbook.server.api.http.permissions import EVERYONE, require
 
 
 def executed(outcomes: Outcomes, **more: Any) -> dict[str, Any]:
@@ -31,18 +32,36 @@ def executed(outcomes: Outcomes, **more: Any) -> dict[str, Any]:
     return {"index": outcomes.index, **more, "events": events, "events_omitted": outcomes.omitted}
 
 
-@route("POST /v1/commands", TRADERS | WALLETS, responses.CommandAnswered, keyed=True)
+@route("POST /v1/commands", EVERYONE, responses.CommandAnswered, keyed=True)
 async def execute_encoded(call: Call[NoParameters, NoParameters, bytes]) -> Response:
     """Execute a command in the encoding of the order stream; its role is checked as on its own route.
 
     The status is 200 even if the book rejects it, like an answer on the order stream.
     """
+    return await _execute_encoded(call, _kind_of(call))
+
+
+@route("DELETE /v1/commands", TRADERS, responses.CommandAnswered, keyed=True)
+async def cancel_encoded(call: Call[NoParameters, NoParameters, bytes]) -> Response:
+    """Execute an encoded cancel; like every DELETE, it is admitted even while the trader's other requests are not.
+
+    A node admits a request before it reads the body, so only the method can tell it that this is a cancel.
+    """
+    if (kind := _kind_of(call)) not in (CancelOrder, CancelAll):
+        raise invalid([("body", "expected a cancel; send other commands with POST")])
+    return await _execute_encoded(call, kind)
+
+
+def _kind_of(call: Call[Any, Any, bytes]) -> type[Command] | None:
+    """Return the class of the encoded command, or None for a code of a later version, which the book rejects."""
     rows = decode_commands(call.body) if call.group.machine.holds(call.body, 1) else None
     if rows is None or type(rows[0]) is not tuple or not rows[0] or type(rows[0][0]) is not int:
         raise invalid([("body", "expected a msgpack array with one command")])
-    kind = COMMANDS.get(rows[0][0])  # the book rejects the code of a later version
-    if kind is not None:
-        require(kind.declaration.roles, call.principal.role, call.node.access)
+    return COMMANDS.get(rows[0][0])
+
+
+async def _execute_encoded(call: Call[Any, Any, bytes], kind: type[Command] | None) -> Response:
+    require(TRADERS | WALLETS if kind is None else kind.declaration.roles, call.principal.role, call.node.access)
     outcomes = await call.run_encoded(call.body, 1)
     more = {} if kind is None else _follow_up(call, kind.declaration, outcomes.index)
     return Response(executed(outcomes, **more), headers=outcomes.headers)
