@@ -24,7 +24,8 @@ BASICS = ("packing", "roles", "shares", "runtime", "backoff", "tracing", "codec"
 LAYERS = (  # a package may import only those before it
     *(f"raftgroup.{name}" for name in (*BASICS, "raft", "storage", "network", "sessions", "streams", "groups")),
     *("raftgroup.archive", "raftgroup.lowlevel", "raftgroup.api"),
-    *(f"orderbook.{name}" for name in ("book", "installation", "protocol", "client", "server", "addons", "exchange")),
+    *(f"orderbook.{name}" for name in ("book", "installation", "private_file", "protocol", "client", "server")),
+    *("orderbook.addons", "orderbook.exchange"),
     *("orderbook.bench", "orderbook.cli", "orderbook.__main__", "orderbook_operator"),
 )
 INTERFACE = {  # the only modules of the library that the exchange may import; see the docstring of raftgroup.lowlevel

@@ -30,9 +30,10 @@ from orderbook.bench.venue_traders import DEPTH, LOT, MIDDLE, PAIR, TICK, FixTra
 from orderbook.book import CancelAll, Order, PlaceOrder, Side
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import GroupError
+from orderbook.private_file import write_private
 from orderbook.protocol.tokens import GATEWAY_LIMITS, KeyLimits, SigningKey, mint, public_jwks
 from orderbook.server.local_group import START_SECONDS, LocalGroup, NodeDied, NodeProcess, ServiceProcess, last_lines
-from orderbook.server.local_tls import CERTIFICATE_FILE, KEY_FILE, write_private
+from orderbook.server.local_tls import CERTIFICATE_FILE, KEY_FILE
 
 FEES = {"maker_fee": "0.08%", "taker_fee": "0.1%"}
 FUNDS = "1000000"  # of each asset, for each trader

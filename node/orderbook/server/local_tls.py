@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
+from orderbook.private_file import write_private
 from raftgroup.lowlevel.network import issue_peer, new_authority
 
 CA_FILE = "ca.crt"
@@ -22,13 +22,6 @@ def write_certificates(directory: Path, now: float) -> None:
     write_private(directory / KEY_FILE, issued.key)
     (directory / CERTIFICATE_FILE).write_text(issued.certificate)
     (directory / CA_FILE).write_text(authority.certificate)
-
-
-def write_private(file: Path, text: str) -> None:
-    """Write a file that only its owner can ever read."""
-    file.unlink(missing_ok=True)
-    with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as opened:
-        opened.write(text)
 
 
 def environment(directory: Path) -> dict[str, str]:

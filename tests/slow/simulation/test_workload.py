@@ -47,16 +47,8 @@ DELISTING = {  # it would end the trading of a world; the streams of support/boo
     *(f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision")),
 }
 MAILBOXES = {  # the simulator of FIX sessions and the streams of support/book have them
-    *(
-        "Attach",
-        "Deliver",
-        "Append",
-        "DropMailbox",
-        "ReportOrder",
-        "report status",
-        "mailbox_changed",
-        "mailbox_dropped",
-    ),
+    *("Attach", "Deliver", "Append", "DropMailbox", "ReportOrder"),
+    *("report status", "mailbox_changed", "mailbox_dropped"),
     *(f"rejected {reason}" for reason in RejectReason if "mailbox" in reason),
     *(f"rejected {reason}" for reason in ("reset_required", "number_too_low", "wrong_number", "not_attached")),
 }

@@ -26,9 +26,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from orderbook import AsyncClient
 from orderbook.bench.nodes import until_online
 from orderbook.bench.venue_group import TOKEN_SECONDS, Access
+from orderbook.private_file import write_private
 from orderbook.protocol.tokens import GATEWAY_LIMITS, KeyLimits, SigningKey, public_jwks
 from orderbook.server.local_group import LocalGroup, last_lines
-from orderbook.server.local_tls import CERTIFICATE_FILE, KEY_FILE, write_private
+from orderbook.server.local_tls import CERTIFICATE_FILE, KEY_FILE
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.clients.exchange import HERE, PAIR, SECONDS, command_of
 from support.network.relay import Gate, Relay

@@ -7,8 +7,8 @@ from pathlib import Path
 import typer
 
 from orderbook.cli.framework.output import required
+from orderbook.private_file import write_private
 from orderbook.protocol.tokens import new_private_key, read_private_key
-from orderbook.server.local_tls import write_private
 from raftgroup.lowlevel.archive import public_key_of
 
 KEY_SOURCES = "archive.public_key in the status of the archived group, or what orderbook archive keygen FILE prints"

@@ -13,8 +13,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from orderbook.cli.framework.connection import EXIT_REJECTED, EXIT_USAGE
 from orderbook.cli.framework.output import OutputError
+from orderbook.private_file import write_private
 from orderbook.protocol.tokens import KeyLimits, SigningKey, mint, public_jwks
-from orderbook.server.local_tls import write_private
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
