@@ -16,7 +16,7 @@ import typer
 
 from orderbook.cli.framework.connection import EXIT_USAGE
 from orderbook.cli.venue.tokens import RoleName
-from orderbook.server.local_tls import write_private
+from orderbook.private_file import write_private
 from orderbook_operator.plugin.endpoints import TOKEN_SECONDS, Endpoints, group_endpoints
 from orderbook_operator.plugin.kubernetes import CommandError, reports_errors
 from orderbook_operator.plugin.options import SUBJECT, Context, GroupName, Location, Login, Namespace
