@@ -24,6 +24,7 @@ from mypy_extensions import i64
 
 from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
+from orderbook.book.messages.commands import COMMANDS
 from orderbook.book.messages.names import collision, is_pair_name
 from orderbook.book.messages.queries import Suspension
 from orderbook.book.rules.assets import (
@@ -55,12 +56,14 @@ _LIMIT_RANGES = {
 }
 _TRANSFER_TYPES = {c.DEPOSIT: c.TYPE_DEPOSIT, c.REQUEST_WITHDRAWAL: c.TYPE_WITHDRAWAL, c.MOVE: c.TYPE_MOVE}
 _DECISIONS = {c.SETTLE_WITHDRAWAL: c.SETTLED, c.VOID_WITHDRAWAL: c.VOIDED}
-_WALLET_OPERATIONS = frozenset((c.DEPOSIT, c.REQUEST_WITHDRAWAL, c.SETTLE_WITHDRAWAL, c.VOID_WITHDRAWAL, c.MOVE))
 
 
 def administer(book: Book, operation: i64, command: CommandReader) -> i64:
-    if book.batch.role != c.ADMIN and not (book.batch.role == c.WALLET and operation in _WALLET_OPERATIONS):
-        return c.NOT_PERMITTED if c.DEFINE_PAIR <= operation <= c.CLOSE_ACCOUNT else c.MALFORMED
+    """Execute a command of an admin or a wallet. Its declaration in ``commands`` has the roles that may send it."""
+    if operation not in COMMANDS:
+        return c.MALFORMED
+    if book.batch.role not in COMMANDS[operation].declaration.roles:
+        return c.NOT_PERMITTED
     if operation == c.DEFINE_PAIR:
         return _define_pair(book, command)
     if operation == c.CHANGE_PAIR:
