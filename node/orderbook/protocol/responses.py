@@ -649,6 +649,9 @@ class GroupResponse(f.Document):
     awaits_resume: Annotated[
         bool, Field(description="after a takeover: no orders and no payouts until /v1/takeover/resume")
     ] = False
+    venue_id: Annotated[
+        str, Field(description="in hexadecimal; random, and kept by every takeover; empty before the first entry")
+    ] = ""
     horizon_ms: Annotated[int, Field(description="time of the newest transfer whose reference is forgotten, or 0")] = 0
     engine: Annotated[
         f.Extensible[Literal["compiled", "interpreted"]], Field(description="form of this node's matching engine")

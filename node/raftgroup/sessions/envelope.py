@@ -88,7 +88,7 @@ class Proposal(Struct, array_like=True, gc=False):
     principal: Annotated[str, Meta(max_length=MAX_PRINCIPAL_BYTES)]
     role: Annotated[int, Meta(ge=0, le=255)]
     origin: Number = 0  # id of the member that accepted the requests, 0 for the group itself
-    number: Number = 0  # of the proposal at this member
+    number: Number = 0  # of the proposal at this member; in the first entries of a group, the id of its leader
     metadata: dict[str, str] | None = None  # a trace context; it doesn't affect the state
 
 

@@ -65,6 +65,23 @@ async def test_a_promotion_fences_an_idle_group(sites):
 
 
 @on_sites
+async def test_every_takeover_keeps_the_lineage_and_another_group_has_its_own(sites):
+    first = await sites.begin(size=3)
+    await first.add_safely(1)
+    [lineage] = {member.state.lineage for member in first.members}
+    await first.lose_majority()
+    await first.recover()
+    await first.add_safely(2)
+    restored = await sites.restore("a", "b")
+    await restored.online()
+    await restored.add_safely(3)
+    promoted = await sites.standby("b", "c")
+    await promoted.promote()
+    assert {site.group.state.lineage for site in (first, restored, promoted)} == {lineage}
+    assert (await sites.begin("d")).group.state.lineage not in (0, lineage)
+
+
+@on_sites
 async def test_an_object_that_is_stored_after_the_fence_is_not_safe(sites):
     old = await sites.begin()
     old.configure("a", interval=3600)

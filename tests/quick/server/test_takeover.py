@@ -68,6 +68,7 @@ async def test_a_planned_move_has_one_successor(sites: Sites) -> None:
         assert token in (await new.status()).bootstrap.refusal
         origin = (await new.promote(token=token)).origin
         assert (origin.is_planned, origin.lost_entries, origin.url, origin.predecessors) == (True, 0, "s3://first", 1)
+        assert (await new.status()).venue_id == (await old.status()).venue_id != ""
         with pytest.raises(ApiRejected, match=r"s3://second.*promote with --supersede") as raised:
             await rival.promote(force=True)
         assert raised.value.code == "promotion_refused"

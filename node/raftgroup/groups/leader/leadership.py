@@ -230,8 +230,9 @@ class Leadership:
         )
         memory = self._reports.least_memory(node.members, self._options.memory, state.settings.member_memory)
         result = self._reports.check_result(node.quorum)
+        number = 0 if state.lineage else node.id  # the id is random, so that no two groups get the same lineage
         for request in self._housekeeping.due(stamp_ms, self._elapsed_ms, result, version, memory):
-            proposal = encode_proposal(Proposal([request], "", Role.ADMIN))
+            proposal = encode_proposal(Proposal([request], "", Role.ADMIN, number=number))
             try:
                 self._append([[proposal]], stamp_ms, self._elapsed_ms)
             except Unavailable:

@@ -103,6 +103,7 @@ class ReplicatedState:
         self.marks: dict[int, int] = {}  # member id -> index that its log has reached, see ``log_verification``
         self._last_skipped = self._before_skipped = 0  # see ``last_change_index``
         self.recovery_number = 0  # identifies the last recovery from a lost majority; 0 if there was none
+        self.lineage = 0  # random, from the first entry; all later incarnations of the group keep it
         self.archive = NO_ARCHIVE
         self.is_within_entry = False  # between ``begin`` and ``end``
         self._context = ApplyContext()
@@ -120,7 +121,8 @@ class ReplicatedState:
     def state_hash(self) -> int:
         """A hash of the whole state, from 0 to 2^62-1."""
         marks = sorted(self.marks.items())
-        rest = mix(self.now_ms, self.elapsed_ms, self.machine_version, self.recovery_number, marks, *self.settings)
+        numbers = (self.now_ms, self.elapsed_ms, self.machine_version, self.recovery_number, self.lineage)
+        rest = mix(*numbers, marks, *self.settings)
         return (self._contents_hash() + rest) & HASH_MASK
 
     def _contents_hash(self) -> int:
@@ -185,6 +187,7 @@ class ReplicatedState:
         if entry_type is _SET_MACHINE_VERSION and first.role == Role.ADMIN:
             self._check_known(_unpacked(first.requests[0].body))
         self.is_within_entry = True
+        self.lineage = self.lineage or mix(first.origin, first.number) or 1
         self._stamp = envelope.stamp
         context = self._context
         context.index = index
@@ -460,6 +463,7 @@ class ReplicatedState:
                 list(self.settings),
                 list(self.marks.items()),
                 self.recovery_number,
+                self.lineage,
                 self._contents_hash(),
             ]
         )
@@ -515,7 +519,7 @@ class ReplicatedState:
         fields = unpack(chunk[1:])
         if fields[0] != SNAPSHOT_FORMAT:
             raise UnknownFormat(f"snapshot format {fields[0]}; this version supports {SNAPSHOT_FORMAT}")
-        _, signature, index, now_ms, elapsed_ms, version, settings, marks, recovery_number, contents_hash = fields
+        _, signature, index, now_ms, elapsed_ms, version, settings, marks, recovery_number, lineage, own_hash = fields
         if signature != self.machine.signature:
             raise ValueError(
                 f"the snapshot is of the state machine {signature!r}, but this group runs {self.machine.signature!r}"
@@ -526,20 +530,21 @@ class ReplicatedState:
         self.last_event_index = index
         self._use(restored(settings))
         self.marks = dict(marks)
-        self.recovery_number = recovery_number
+        self.recovery_number, self.lineage = recovery_number, lineage
         numbers = (
             index,
             now_ms,
             elapsed_ms,
             version,
             recovery_number,
-            contents_hash,
+            lineage,
+            own_hash,
             *self.marks,
             *self.marks.values(),
         )
         if {type(value) for value in numbers} != {int}:
             raise ValueError(f"the first chunk of the snapshot has values that are not integers: {shown(fields)}")
-        return int(contents_hash)
+        return int(own_hash)
 
 
 def _machine_chunks(first: bytes | None, rest: Iterator[bytes]) -> Iterator[bytes]:

@@ -79,6 +79,8 @@ async def get_group(call: Call[NoParameters, GroupQuery, None]) -> Response:
     accounts = "none" if query(Assets()) is None else "spot"
     book = {"book_filled": round(query(MemoryUsed()), 3), "accounts": accounts, "engine": FORM}
     book |= {"awaits_resume": query(Limits()).awaits_resume, "horizon_ms": query(References()).horizon_ms}
+    lineage = call.group.state.lineage if call.group.state is not None else 0
+    book["venue_id"] = f"{lineage:016x}" if lineage else ""
     names = _names(call.node.names) if call.node.names is not None else {"name_refused": "", "name_conflicts": []}
     document = group_document(status) | book | security | names | archive_fields(call.group, call.node.archiver)
     if not call.principal.role.reads_everything:  # with two hashes, a client could test guesses about a hidden order
