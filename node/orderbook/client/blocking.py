@@ -79,6 +79,8 @@ class Trading:
     balances = _blocking(AsyncTrading.balances)
     open_account = _blocking(AsyncTrading.open_account)
     close_account = _blocking(AsyncTrading.close_account)
+    set_discount = _blocking(AsyncTrading.set_discount)
+    discount = _blocking(AsyncTrading.discount)
     has_account = _blocking(AsyncTrading.has_account)
     traders = _blocking(AsyncTrading.traders)
     open_orders = _blocking(AsyncTrading.open_orders)

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from decimal import Decimal
 from typing import Any
 
-from orderbook.book import PairSpec
+from orderbook.book import Discount, PairSpec
 from orderbook.book.messages.constants import BASIS_POINTS, DEFAULT_DECIMALS, MAX_INTEGER
 from orderbook.book.messages.queries import PairView
 from orderbook.client.pairs import EXACT, MILLIONTH, Amount, Pair, Step, decimal_of, plain, steps_of
@@ -40,20 +40,26 @@ _READERS: dict[str, Any] = {"prevent_self_trade": true_or_false, "halted": true_
 def parse_settings(texts: list[str], allowed: tuple[str, ...] = SETTINGS) -> dict[str, Any]:
     """Convert texts such as ``taker_fee=0.1%`` to arguments of ``define_pair`` or ``change_pair``.
 
-    A rate needs its percent sign here, because 0.1 could mean either. Raises ValueError.
+    Raises ValueError.
     """
     settings: dict[str, Any] = {}
     for text in texts:
         name, _, value = text.partition("=")
         if name not in allowed or name in settings:
             raise ValueError(f"unknown or repeated setting {name!r}; expected {', '.join(allowed)}")
-        if name in _RATES and not value.endswith("%") and value not in ("0", *NO_LIMIT):
-            raise ValueError(f"{name}: expected a percentage such as 0.1%, not {value!r}")
+        if name in _RATES:
+            require_percentage(value, name)
         try:
             settings[name] = _READERS.get(name, str)(value)
         except ValueError as error:
             raise ValueError(f"{name}: {error}") from error
     return settings
+
+
+def require_percentage(text: str, name: str) -> None:
+    """Raise ValueError unless a typed rate has its percent sign, because 0.1 could also mean a fraction."""
+    if not text.endswith("%") and text not in ("0", *NO_LIMIT):
+        raise ValueError(f"{name}: expected a percentage such as 0.1%, not {text!r}")
 
 
 def read_settings(pair: Pair, settings: Mapping[str, Any]) -> dict[str, Any]:
@@ -105,6 +111,17 @@ def written_settings(pair: Pair) -> dict[str, str]:
 def percent(fraction: Decimal) -> str:
     """Write 0.001 as ``0.1%``."""
     return f"{plain(EXACT.multiply(fraction, 100))}%"
+
+
+def read_discount(value: Amount | None, name: str) -> int | None:
+    """Convert a percentage or a fraction to basis points, and keep None. Raises ValueError and TypeError."""
+    return None if value is None else _read_rate(_BASIS_POINT, value, name)
+
+
+def written_discount(discount: Discount) -> str:
+    """Write a discount as ``100% off maker fees, 25% off taker fees``."""
+    maker, taker = (percent(_BASIS_POINT.times(points)) for points in discount)
+    return f"{maker} off maker fees, {taker} off taker fees"
 
 
 def _new_pair(name: str, decimals: Mapping[str, int] | None, tick: str, lot: str) -> Pair:

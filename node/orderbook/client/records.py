@@ -13,7 +13,7 @@ from decimal import Decimal
 from html import escape
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from orderbook.book import Number, Side, Suspension, TransferStatus, TransferType
+from orderbook.book import Discount, Number, Side, Suspension, TransferStatus, TransferType
 from orderbook.book.messages.field_types import AssetUnits, BaseUnits, Lots, QuoteUnits, Ticks
 from orderbook.client.pairs import EXACT, Pair, plain
 
@@ -117,6 +117,7 @@ class Trader:
     open_orders: int
     suspension: Suspension | None
     balances: dict[str, Balance[Decimal]]
+    discount: Discount
 
 
 @dataclass(slots=True)

@@ -155,7 +155,8 @@ def _orders(answer: Document) -> list[Any]:
 
 def _traders(answer: Document) -> Page:
     rows = [
-        row | {"suspension": _suspension(row), "balances": _views(BalanceView, row["balances"])}
+        row
+        | {"suspension": _suspension(row), "balances": _views(BalanceView, row["balances"]), "discount": _discount(row)}
         for row in answer["traders"]
     ]
     return Page([TraderView._make(row[name] for name in TraderView._fields) for row in rows], answer["next"])
@@ -166,4 +167,8 @@ def _suspension(answer: Document) -> book.Suspension | None:
 
 
 def _account(answer: Document) -> AccountView:
-    return AccountView(answer["trader"], _views(BalanceView, answer["balances"]))
+    return AccountView(answer["trader"], _views(BalanceView, answer["balances"]), _discount(answer))
+
+
+def _discount(answer: Document) -> book.Discount:
+    return book.Discount._make(answer["discount"][name] for name in book.Discount._fields)

@@ -1,4 +1,4 @@
-"""The methods of a client that open and close accounts, suspend traders, and list traders and open orders."""
+"""The methods of a client that open and close accounts, set discounts, suspend traders, and list traders and orders."""
 
 from __future__ import annotations
 
@@ -8,19 +8,25 @@ from typing import Any
 from orderbook.book import (
     AccountClosed,
     AccountOpened,
+    Balances,
     CloseAccount,
+    Discount,
+    DiscountSet,
     FindSuspension,
     HasAccount,
     OpenAccount,
     OpenOrders,
     OrderState,
     Reinstate,
+    SetDiscount,
     Suspend,
     Suspension,
     Traders,
 )
 from orderbook.book.messages.queries import MAX_PAGE, checked_limit
 from orderbook.client.backend import BaseClient, Consistency, Result
+from orderbook.client.pair_settings import read_discount
+from orderbook.client.pairs import Amount
 from orderbook.client.records import Balance, Page, Trader
 
 
@@ -42,6 +48,26 @@ class AsyncTraders(BaseClient):
         """Return whether a trader has an account, even an empty one. A wallet may ask this too."""
         found, _ = await self._ask(HasAccount(trader), "strong")
         return bool(found)
+
+    async def set_discount(self, trader: str, *, maker: Amount | None = None, taker: Amount | None = None) -> Discount:
+        """Reduce the fees of a trader in all pairs: ``set_discount("bob", maker="100%", taker="25%")``.
+
+        maker, taker: percentages or fractions from 0 to 100%, in steps of 0.01%. An omitted one stays as it is.
+
+        Open orders keep their fees. Returns the discount that the trader has now.
+        """
+        if maker is None and taker is None:
+            raise ValueError("set_discount needs maker, taker or both")
+        command = SetDiscount(trader, read_discount(maker, "maker"), read_discount(taker, "taker"))
+        async with self._command_lock:
+            event = (await self._run_with_new_key(command, ". A repeat is safe")).events[0]
+        assert isinstance(event, DiscountSet)
+        return Discount(event.maker_bps, event.taker_bps)
+
+    async def discount(self, *, trader: str = "", consistency: Consistency = "strong") -> Discount:
+        """Return the discount of a trader on the fees of its new orders. A trader can read its own."""
+        account, _ = await self._ask(Balances(trader or self.trader), consistency)
+        return Discount(0, 0) if account is None else account.discount
 
     async def suspend(
         self, trader: str, *, cancel: bool = False, reason: str = "", freeze_withdrawals: bool | None = None

@@ -77,6 +77,18 @@ class Line(f.Document):
     detail: Annotated[str, Field(description="the reason of the transfer, or the id of the order")]
 
 
+class DiscountChange(f.Document):
+    """The discount on the fees of the orders that a trader placed from this time on."""
+
+    time: Annotated[str, Field(description="log time in the zone, as ISO 8601 with its offset")]
+    maker_bps: f.MakerDiscount
+    taker_bps: f.TakerDiscount
+
+    def __str__(self) -> str:
+        maker, taker = (Decimal(points) / 100 for points in (self.maker_bps, self.taker_bps))
+        return f"from {self.time}: {maker}% off maker fees, {taker}% off taker fees"
+
+
 class PeriodDocument(f.Document):
     index: Annotated[f.Index, Field(description="the log index at which history and group were compared")]
     time_ms: Annotated[int, Field(description="log time at that index")]
@@ -106,8 +118,15 @@ class Statement(PeriodDocument):
 
     trader: str
     balances: list[AssetTotals]
+    discounts: Annotated[
+        list[DiscountChange], Field(description="the discount at the start of the period, if any, and its changes")
+    ]
     lines: list[Line]
     more: bool
+
+    def heading(self) -> Iterator[tuple[str, str]]:
+        yield from super().heading()
+        yield from (("discount", str(change)) for change in self.discounts)
 
     def next_page(self, before: tuple[int, int] | None = None) -> dict[str, str]:
         """Return the parameters for the next lines. Pass the ``before`` of this page, since today's end moves."""

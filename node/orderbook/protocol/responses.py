@@ -225,12 +225,20 @@ class Balance(f.Document):
     held: f.Amount
 
 
+class Discount(f.Document):
+    """The parts of the fees of all pairs that a trader does not pay."""
+
+    maker_bps: f.MakerDiscount
+    taker_bps: f.TakerDiscount
+
+
 class BalancesResponse(f.Document):
-    """The balances that are not 0, sorted by asset."""
+    """The balances that are not 0, sorted by asset, and the discount on the fees of new orders."""
 
     index: f.Index
     trader: f.Name
     balances: list[Balance]
+    discount: Discount
 
 
 Incarnation = Annotated[str, Field(description="that answered, in hexadecimal; if it changes, a wallet must reconcile")]

@@ -62,6 +62,7 @@ _ADMIN = {
     "suspend": "eth bob --cancel",
     "reinstate": "eth bob",
     "revoke": "eth bob",
+    "discount": "eth bob --maker 100% --taker 25%",
     "configuration": "eth max_open_orders=500 --trader bob",
     "mailboxes": "eth bob --drop DESK1",
     "transfer-leadership": "eth eth-2",

@@ -14,7 +14,7 @@ DOCUMENTED = {
     "pairs", "load-test", "match", "replay", "bench", "trades", "candles",
 }  # fmt: skip
 ADMIN = (
-    "halt", "resume", "suspend", "reinstate", "revoke",
+    "halt", "resume", "suspend", "reinstate", "revoke", "discount",
     "configuration", "mailboxes", "members", "transfer-leadership", "snapshot",
     "set-log-time-back", "recover",
 )  # fmt: skip

@@ -24,7 +24,8 @@ RESTRICTIONS = {"tokens_revoked", "rejected token_revoked", "rejected withdrawal
 LISTINGS = {"pair_delisted", "pair_revised"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
 }
-TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted"}  # these depend on the seed; see the tests below
+# These depend on the seed; see the tests below.
+TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted", "cancelled price_limit"}
 
 
 @pytest.mark.timeout(900)
@@ -184,3 +185,10 @@ def test_a_pair_that_is_defined_after_a_takeover_skips_its_lost_trade_ids() -> N
         comparison.go_back()
         comparison.take_over((), predecessors)
     assert comparison.seen["fill"] == 3
+
+
+def test_a_stop_whose_price_has_left_the_band_is_cancelled_when_it_starts() -> None:
+    stop = book.Order(1, PAIR, book.Side.BID, 90, 1, "bob", trigger_price=100)
+    trade = [book.PlaceOrder(book.Order(None, PAIR, side, 100, 1, side.value)) for side in book.Side]
+    listing = [book.DefinePair(book.PairSpec(PAIR)), book.PlaceOrder(stop), book.ChangePair(PAIR, min_price=95)]
+    assert run_batches(listing, trade)["cancelled price_limit"] == 1

@@ -24,6 +24,7 @@ ADMIN = (
     "resume",
     "suspend",
     "reinstate",
+    "discount",
     "revoke",
     "configuration",
     "mailboxes",

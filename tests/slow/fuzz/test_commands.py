@@ -65,6 +65,7 @@ COMMANDS: list[book.Command] = [
     book.Reinstate("alice"),
     book.OpenAccount("eve"),
     book.CloseAccount("eve"),
+    book.SetDiscount("alice", 9, 9),
     book.EnableAccounts(),
     book.DefineAsset("BTC", 2),
     book.Deposit("new", 1, "bob", "ETH", 5, "why"),

@@ -102,6 +102,8 @@ async def test_a_trade_is_the_same_in_the_answer_the_queries_and_the_account(spo
         {"asset": "USD", "free": "9697.00000000", "locked": "102.00000000"},
     ]
     check((await spot.alice("GET account/commission"))["standardCommission"], maker="0.001000", taker="0.002000")
+    await spot.admin.call("POST", "/v1/discounts", body={"trader": spot.traders["alice"], "maker_bps": 2500})
+    check((await spot.alice("GET account/commission"))["standardCommission"], maker="0.000750", taker="0.002000")
 
 
 async def test_a_repeat_at_another_gateway_is_rejected_with_the_first_order(spot: Spot) -> None:

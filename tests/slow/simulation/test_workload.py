@@ -58,6 +58,7 @@ RARE_EVENTS = {  # to save time, these commands are more frequent until their ev
     Trading._configure: ["rejected too_many_stops"],
     Trading._change_pair: ["rejected quantity_above_limit"],
     Trading._halt_pair: ["rejected cancels_pending"],
+    Trading._change_fees: ["discount_set"],
     Trading._define_an_asset: ["account_opened", "account_closed"],
 }
 

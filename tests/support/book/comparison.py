@@ -167,7 +167,7 @@ class Comparison:
             for asset, decimals in sorted(state.decimals.items())
             if state.owned[trader, asset]
         ]
-        account = (trader, balances)
+        account = (trader, balances, state.discounts.get(trader, (0, 0)))
         _same("account", engine.query(book.Balances(trader)), account if state.has_accounts else None)
         requests = [self._withdrawal(each) for each in state.requests if each.legs[0].trader == trader]
         _same(f"withdrawals of {trader}", engine.query(book.Withdrawals(trader)), requests)
@@ -177,6 +177,8 @@ class Comparison:
         names = sorted(state.traders())
         traders = [(name, name in state.accounts, len(state.orders_of(name))) for name in names]
         _same("traders", [row[:3] for row in all_rows(engine, book.Traders(limit=3))], traders)
+        discounts = {row.trader: row.discount for row in all_rows(engine, book.Traders()) if any(row.discount)}
+        _same("discounts", discounts, state.discounts)
         suspended = all_rows(engine, book.Traders(suspended=True))
         _same("suspensions", [(row.trader, row.suspension) for row in suspended], sorted(state.suspended.items()))
         orders = [order.id for name in names for order in state.orders_of(name)]

@@ -193,7 +193,7 @@ class Stream:
         if name in ("side", "type", "time_in_force", "self_trade"):
             terms = {field.name: getattr(command, field.name) for field in fields(command)}
             return UncheckedOrder(**terms | {name: UnknownCode(self._pick(0, 6))})
-        is_flag = isinstance(old, bool) or name == "prevent_self_trade"
+        is_flag = isinstance(old, bool) or name in ("prevent_self_trade", "freeze_withdrawals")
         values = (not old,) if is_flag else TEXTS if isinstance(old, str) or name == "pair" else EDGES
         return replace(command, **{name: self._pick(*values)})
 
@@ -376,6 +376,10 @@ class Stream:
     def _change_fees(self) -> Command:
         return book.ChangePair(self._pair(), maker_fee=self._pick(*FEE_RATES), taker_fee=self._pick(*FEE_RATES))
 
+    def _set_discount(self) -> Command:
+        points = (self._pick(None, 0, 0, 0, 1, 3_333, 9_999, 10_000, 10_001) for _ in range(2))
+        return book.SetDiscount(self._pick(*TRADERS, "nobody", ""), *points)
+
     def _configure(self) -> Command:
         limits = self._pick((), *[(0, 0)] * 5, (6,), (None, 4, 30))
         return book.Configure(*limits, trader=self._pick("", "bob"))
@@ -416,6 +420,7 @@ KINDS = {
     Stream._change_controls: 1,
     Stream._change_least: 0.7,
     Stream._change_fees: 0.7,
+    Stream._set_discount: 1,
     Stream._configure_stops_and_history: 1,
     Stream._define_asset: 0.4,
     Stream._transfer: 3,

@@ -225,6 +225,17 @@ class TradingContract:
             False,
         )
 
+    def test_a_discount_is_set_read_and_listed(self, venue: Trading, market: Market) -> None:
+        *_, bob = market
+        assert venue.discount(trader=bob) == (0, 0)
+        assert venue.set_discount(bob, maker="100%", taker="0.25") == (10_000, 2_500)
+        assert venue.set_discount(bob, maker="0%") == venue.discount(trader=bob) == (0, 2_500)
+        assert venue.traders(bob, limit=1)[0].discount.taker_bps == 2_500
+        with pytest.raises(ValueError, match=r"taker must be a multiple of 0\.01% up to 100%, not 101%"):
+            venue.set_discount(bob, taker="101%")
+        with pytest.raises(ValueError, match="needs maker, taker or both"):
+            venue.set_discount(bob)
+
     def test_a_transfer_with_its_reference_happens_once(self, venue: Trading, market: Market) -> None:
         _, _, quote, alice, bob = market
         payment = {"reference": f"bank/{bob}&1", "time_ms": venue.time_ms()}

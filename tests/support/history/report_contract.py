@@ -205,6 +205,22 @@ async def test_a_day_between_two_gaps_that_cancel_out_is_not_reconciled(database
     assert (found.reconciled, codes(found)) == (False, ["gap", "incomplete"])
 
 
+async def test_a_statement_has_the_discount_at_its_start_and_the_changes_in_its_period(database: Database) -> None:
+    log, bob, ends = Ledger(), "bob 100%", []
+    for changes in [], [(1, 1), (10_000, 2_550)], [(10_000, 2_550)], [(5, 0), (0, 0)], []:
+        log.context.now_ms += DAY
+        log.do(book.SetDiscount("alice", 7, 7), *(book.SetDiscount(bob, *change) for change in changes))
+        log.balances[-1][bob] = {}
+        ends.append(len(log.entries))
+    await write(database, log.batch())
+    statements = [await log.statement(database, log.period(index), bob) for index in ends]
+    assert [[(each.maker_bps, each.taker_bps) for each in found.discounts] for found in statements] == [
+        [], [(1, 1), (10_000, 2_550)], [(10_000, 2_550)], [(10_000, 2_550), (5, 0), (0, 0)], [],
+    ]  # fmt: skip
+    assert "from 2024-01-25T08:53:20+00:00: 100% off maker fees, 25.5% off taker fees" in statements[2].csv()
+    assert not (await log.statement(database, log.period(ends[1]), bob, index=ends[0])).discounts
+
+
 async def test_a_node_that_is_far_behind_gets_no_statement(database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(totals, "MAX_UNDONE", 2)
     log = trade_each_day(4)

@@ -43,6 +43,7 @@ from orderbook.book import (
     ResumePair,
     Revoke,
     SelfTrade,
+    SetDiscount,
     SettleWithdrawal,
     Side,
     Suspend,
@@ -230,7 +231,10 @@ class Trading:
         )  # fmt: skip
 
     def _change_fees(self, earlier: int) -> Command:
-        return ChangePair(PAIR, maker_fee=self._random.randrange(50_000), taker_fee=self._random.randrange(90_000))
+        maker, taker = self._random.randrange(50_000), self._random.randrange(90_000)
+        if maker % 3 == 0:
+            return SetDiscount(TRADERS[taker % len(TRADERS)], maker // 5, min(taker // 5, 10_000))
+        return ChangePair(PAIR, maker_fee=maker, taker_fee=taker)
 
     def _define_an_asset(self, earlier: int) -> Command:
         accounts = (OpenAccount("guest"), CloseAccount("guest"))

@@ -15,9 +15,10 @@ from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import NO_HISTORY, Code, SpotError
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.book import Balances, FindOrder, FindSuspension, Orders, OrderState
+from orderbook.book import Balances, Discount, FindOrder, FindSuspension, Orders, OrderState
 from orderbook.book.messages.constants import MAX_INTEGER
 from orderbook.book.messages.queries import AccountView
+from orderbook.book.state.amounts import discounted
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import MILLIONTH, Step
@@ -92,10 +93,11 @@ async def status(call: Call) -> Document:
     """Return the balances. Fees depend on the pair, so the rates of the account are the highest ones."""
     symbols = call.venue.symbols
     also = {} if call.parameters.flag("omitZeroBalances") else symbols.units
-    balances = balances_of(await call.venue.read(Balances(call.key.trader), call.key.trader), also)
+    account = await _account(call)
+    balances = balances_of(account, also)
     suspension = await call.client.query(FindSuspension(call.key.trader))
-    maker = max((symbol.settings.maker_fee for symbol in symbols.by_pair.values()), default=0)
-    taker = max((symbol.settings.taker_fee for symbol in symbols.by_pair.values()), default=0)
+    rates = [_rates(symbol, account.discount) for symbol in symbols.by_pair.values()]
+    maker, taker = map(max, zip((0, 0), *rates, strict=True))
     return {
         "makerCommission": maker // 100,  # basis points
         "takerCommission": taker // 100,
@@ -116,10 +118,12 @@ async def status(call: Call) -> Document:
 
 
 async def commission(call: Call) -> Document:
+    """Return the rates that the trader pays. In this API, "discount" is one for paying fees in a third asset."""
     symbol = call.symbol()
+    maker, taker = map(MILLIONTH.text, _rates(symbol, (await _account(call)).discount))
     return {
         "symbol": symbol.name,
-        "standardCommission": _NO_RATES | {"maker": symbol.maker_rate, "taker": symbol.taker_rate},
+        "standardCommission": _NO_RATES | {"maker": maker, "taker": taker},
         "specialCommission": _NO_RATES,
         "taxCommission": _NO_RATES,
         "discount": {"enabledForAccount": False, "enabledForSymbol": False, "discountAsset": None, "discount": "0"},
@@ -136,10 +140,22 @@ async def filters(call: Call) -> Document:
 
 
 async def trade_fees(call: Call) -> list[Document]:
+    symbols, discount = call.symbols(), (await _account(call)).discount
+    rates = {symbol.name: map(MILLIONTH.text, _rates(symbol, discount)) for symbol in symbols}
     return [
-        {"symbol": symbol.name, "makerCommission": symbol.maker_rate, "takerCommission": symbol.taker_rate}
-        for symbol in call.symbols()
+        {"symbol": name, "makerCommission": maker, "takerCommission": taker} for name, (maker, taker) in rates.items()
     ]
+
+
+async def _account(call: Call) -> AccountView:
+    account: AccountView = await call.venue.read(Balances(call.key.trader), call.key.trader)
+    return account
+
+
+def _rates(symbol: Symbol, discount: Discount) -> tuple[int, int]:
+    """Return the maker rate and the taker rate of a new order, in millionths."""
+    pair = symbol.settings
+    return discounted(pair.maker_fee, discount.maker_bps), discounted(pair.taker_fee, discount.taker_bps)
 
 
 async def asset_details(call: Call) -> Document:

@@ -13,7 +13,7 @@ from orderbook.book.messages.constants import MAX_AMOUNT, MAX_ICEBERG_PARTS
 from orderbook.book.messages.names import symbol_of
 from orderbook.book.messages.queries import PairView
 from orderbook.client.backend import Document
-from orderbook.client.pairs import MILLIONTH, Listing, Step
+from orderbook.client.pairs import Listing, Step
 
 ORDER_TYPES = ("LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT", "TAKE_PROFIT", "TAKE_PROFIT_LIMIT")
 SELF_TRADE_MODES = {
@@ -55,7 +55,6 @@ class Symbol:
         self.pair, self.base, self.quote, self.tick, self.lot = pair.name, pair.base, pair.quote, pair.tick, pair.lot
         self.name = symbol_of(pair.name)
         self.base_unit, self.quote_unit = listing.assets[self.base], listing.assets[self.quote]
-        self.maker_rate, self.taker_rate = MILLIONTH.text(settings.maker_fee), MILLIONTH.text(settings.taker_fee)
         self.max_value = settings.max_value or MAX_AMOUNT
         self.min_quantity = settings.min_quantity or 1
         self.self_trade_modes = [mode for mode in SELF_TRADE_MODES if mode != "NONE" or not settings.prevent_self_trade]

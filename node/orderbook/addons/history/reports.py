@@ -6,15 +6,17 @@ through exactly this index. The totals of a period are parts of the same sums.
 
 from __future__ import annotations
 
+import json
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
+from operator import itemgetter
 from typing import Any, NamedTuple
 
 from sqlalchemy import Connection, func, or_, select
 
 from orderbook.addons.history import totals
-from orderbook.addons.history.database import LOST_TRADES, LOST_TRANSFERS
+from orderbook.addons.history.database import AUDIT, LOST_TRADES, LOST_TRANSFERS
 from orderbook.addons.history.records import Trade, Transfer
 from orderbook.addons.history.totals import VENUE, Key, Sums, Totals
 from orderbook.book import FEE_ACCOUNT
@@ -22,7 +24,7 @@ from orderbook.client.pairs import EXACT, plain
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import END_OF_TIME
 from orderbook.protocol.periods import Period, local_time
-from orderbook.protocol.reports import AssetTotals, Line, Note, PairTotals, Report, Statement
+from orderbook.protocol.reports import AssetTotals, DiscountChange, Line, Note, PairTotals, Report, Statement
 
 _CHANGES = ("deposits", "withdrawals", "moves", "trades", "fees")
 _NONE = None, None
@@ -54,7 +56,8 @@ def statement(
         message = f"retention has deleted the lines of trades before {kept}; the balances include these trades"
         head["notes"].append(Note(code="expired", message=message))
     lines = [line for row in rows for line in _lines(query, row)]
-    return Statement(**head, trader=query.trader, balances=balances, lines=lines, more=more)
+    discounts = _discounts(connection, query, reach)
+    return Statement(**head, trader=query.trader, balances=balances, discounts=discounts, lines=lines, more=more)
 
 
 def report(connection: Connection, query: queries.Report, reach: Reach) -> Report:
@@ -134,6 +137,25 @@ def _is_derived(period: Period, reach: Reach) -> bool:
 def _is_incomplete(period: Period, reach: Reach) -> bool:
     """Return whether a gap can affect the figures. Two gaps can cancel out, so a difference of 0 proves nothing."""
     return any(gap.start_ms < period.end_ms for gap in reach.gaps) and not _is_derived(period, reach)
+
+
+def _discounts(connection: Connection, query: queries.Statement, reach: Reach) -> list[DiscountChange]:
+    """Return the trader's discount at the start of the period, unless that is 0, and its changes in the period."""
+    # No index matches an expression. So the database reads the few discounts, and not all records of the trader.
+    wanted = AUDIT.c.event == "discount_set", AUDIT.c.trader + "" == query.trader, AUDIT.c.log_index <= reach.log_index
+    records = select(AUDIT.c.time_ms, AUDIT.c.detail).where(*wanted).order_by(*AUDIT.primary_key)
+    changes: list[DiscountChange] = []
+    present = 0, 0
+    for time_ms, detail in connection.execute(records):
+        new = maker, taker = itemgetter("maker_bps", "taker_bps")(json.loads(detail))
+        if new == present or time_ms >= query.period.end_ms:
+            continue
+        present = new
+        if time_ms < query.period.start_ms:
+            changes.clear()
+        if changes or any(new):
+            changes.append(DiscountChange(time=_time(time_ms, query.period), maker_bps=maker, taker_bps=taker))
+    return changes
 
 
 # --- notes ------------------------------------------------------------------------------------------------------------

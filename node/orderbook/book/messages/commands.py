@@ -42,6 +42,7 @@ from orderbook.book.messages.field_types import (
     Limit,
     Lots,
     MailboxName,
+    MakerDiscount,
     Name,
     Number,
     OrderId,
@@ -49,6 +50,7 @@ from orderbook.book.messages.field_types import (
     QuoteUnits,
     Reference,
     Revision,
+    TakerDiscount,
     Ticks,
     Time,
     Unit,
@@ -509,6 +511,18 @@ class CloseAccount(Command):
     """Close an account that has no balance and no open order. The limits and the suspension of its trader stay."""
 
     trader: Name
+
+
+@command(c.SET_DISCOUNT, ADMINS, "POST /v1/discounts", some_of=("maker_bps", "taker_bps"))
+class SetDiscount(Command):
+    """Set the discount of a trader on the fees of all pairs.
+
+    With 10,000 basis points, it pays no fee. An omitted discount stays as it is, and open orders keep their fees.
+    """
+
+    trader: Name
+    maker_bps: MakerDiscount | None = None
+    taker_bps: TakerDiscount | None = None
 
 
 @command(c.DEFINE_ASSET, ADMINS, "POST /v1/assets", creates=True)

@@ -454,6 +454,17 @@ class AccountClosed(BaseEvent):
 
 
 @dataclass(slots=True)
+class DiscountSet(BaseEvent):
+    """The discount of a trader on the fees of its new orders was set."""
+
+    kind = EventKind.DISCOUNT_SET
+
+    trader: str
+    maker_bps: int
+    taker_bps: int
+
+
+@dataclass(slots=True)
 class AssetDefined(BaseEvent):
     """An asset was defined."""
 
@@ -574,6 +585,7 @@ Event: TypeAlias = (
     | AccountsEnabled
     | AccountOpened
     | AccountClosed
+    | DiscountSet
     | AssetDefined
     | Transferred[Number]
     | TransferRepeated

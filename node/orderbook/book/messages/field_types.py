@@ -91,6 +91,8 @@ Window = Annotated[int, About(unit=Unit.MILLISECONDS, range=(1, c.MAX_WINDOW_MS)
 Limit = Annotated[int, About("0 means no limit", range=(0, 1_000_000_000))]
 FeeRate = Annotated[int, About(unit=Unit.MILLIONTHS, range=(0, c.MILLIONTHS))]
 Collar = Annotated[int, About(unit=Unit.BASIS_POINTS, range=(0, c.BASIS_POINTS))]
+MakerDiscount = Annotated[int, About("discount on maker fees", Unit.BASIS_POINTS, (0, c.BASIS_POINTS))]
+TakerDiscount = Annotated[int, About("discount on taker fees", Unit.BASIS_POINTS, (0, c.BASIS_POINTS))]
 Decimals = Annotated[int, About("the unit of the asset is 10^-decimals", range=(0, c.MAX_DECIMALS))]
 Revision = Annotated[
     int, About("how often the pair's name was defined again with another tick or lot", range=(0, c.MAX_PAIRS))

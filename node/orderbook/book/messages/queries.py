@@ -150,7 +150,7 @@ class MemoryUsed(NamedTuple):
 
 
 class Traders(NamedTuple):
-    """Get a Page of TraderView: all traders with an account, orders, limits or a suspension.
+    """Get a Page of TraderView: all traders with an account, orders, limits, a discount or a suspension.
 
     ``prefix`` selects by the start of the name, ``suspended`` only suspended traders, and ``asset`` only its owners.
     ``after`` is the ``next`` of the previous page, or any name.
@@ -233,11 +233,19 @@ class BalanceView(NamedTuple):
     held: AssetUnits[int]
 
 
+class Discount(NamedTuple):
+    """The parts of the maker fee and of the taker fee that a trader does not pay, in basis points."""
+
+    maker_bps: int
+    taker_bps: int
+
+
 class AccountView(NamedTuple):
     """``balances`` are those that are not 0, sorted by asset."""
 
     trader: str
     balances: list[BalanceView]
+    discount: Discount
 
 
 class WithdrawalView(NamedTuple):
@@ -312,6 +320,7 @@ class TraderView(NamedTuple):
     open_orders: int
     suspension: Suspension | None
     balances: list[BalanceView]
+    discount: Discount
 
 
 class ExpiriesView(NamedTuple):

@@ -15,7 +15,7 @@ from itertools import takewhile
 from typing import Any, NamedTuple
 
 from orderbook.book.messages.queries import ORDER_CURSOR, OpenOrders, Page, Traders, TraderView, checked_limit
-from orderbook.book.reads.queries import balances_of, state_of
+from orderbook.book.reads.queries import balances_of, discount_of, state_of
 from orderbook.book.state.book import Book
 from orderbook.book.state.orders import LiveOrder, TraderState
 
@@ -62,7 +62,7 @@ def _traders(book: Book, names: Any, query: Traders, limit: int) -> Page:
         if query.asset is None or (wanted is not None and any(trader.balance(wanted.index))):
             steps += int(trader.count_assets())
             state = (trader.has_account, trader.open_orders, book.suspensions.by_trader.get(trader.name))
-            rows.append(TraderView(trader.name, *state, balances_of(trader, assets)))
+            rows.append(TraderView(trader.name, *state, balances_of(trader, assets), discount_of(trader)))
     return Page(rows, None)
 
 

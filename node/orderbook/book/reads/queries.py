@@ -34,6 +34,7 @@ from orderbook.book.messages.queries import (
     BalanceView,
     BookView,
     BrokenInvariants,
+    Discount,
     Expiries,
     ExpiriesView,
     Fills,
@@ -157,7 +158,12 @@ def _about_accounts(book: Book, query: Assets | Balances | HasAccount | BrokenIn
     assets = list(book.ledger.assets.values())
     if isinstance(query, Assets):
         return [AssetView(asset.name, asset.decimals, asset.supply) for asset in assets]
-    return AccountView(query.trader, balances_of(book.trader_named(query.trader), assets))
+    trader = book.trader_named(query.trader)
+    return AccountView(trader.name, balances_of(trader, assets), discount_of(trader))
+
+
+def discount_of(trader: TraderState) -> Discount:
+    return Discount(trader.maker_discount, trader.taker_discount)
 
 
 def balances_of(trader: TraderState, assets: list[Asset]) -> list[BalanceView]:

@@ -11,10 +11,10 @@ from librt.vecs import append, vec
 from mypy_extensions import i64
 
 from orderbook.book.messages import constants as c
-from orderbook.book.state.amounts import capped_sum, fee_of, product
+from orderbook.book.state.amounts import capped_sum, discounted, fee_of, product
 from orderbook.book.state.book import Book
 from orderbook.book.state.orders import LiveOrder, TraderState
-from orderbook.book.state.pairs import maker_rate, taker_rate
+from orderbook.book.state.pairs import fee_rates, maker_rate, taker_rate
 
 
 def change_balance(book: Book, trader: TraderState, asset: i64, free: i64, held: i64) -> None:
@@ -90,6 +90,15 @@ def _pay(book: Book, order: LiveOrder, amount: i64) -> None:
     change = need(order) - order.held
     order.held += change
     change_balance(book, order.trader, order.side.gives, -change - amount, change)
+
+
+def assign_fee_rates(order: LiveOrder) -> None:
+    """Give an order the present rates of its pair, less the present discount of its trader."""
+    rates, trader = order.side.pair.fee_rates, order.trader
+    if trader.has_discount():
+        maker = discounted(maker_rate(rates), trader.maker_discount)
+        rates = fee_rates(maker, discounted(taker_rate(rates), trader.taker_discount))
+    order.fee_rates = rates
 
 
 def settle(book: Book, order: LiveOrder, quantity: i64, value: i64, is_maker: bool) -> i64:

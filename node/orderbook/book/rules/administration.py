@@ -33,6 +33,7 @@ from orderbook.book.rules.assets import (
     define_asset,
     enable_accounts,
     open_or_close_account,
+    set_discount,
 )
 from orderbook.book.rules.mass_cancel import cancel_of_trader, clear_pair
 from orderbook.book.rules.transfers import decide_withdrawal, start_transfer
@@ -88,6 +89,8 @@ def administer(book: Book, operation: i64, command: CommandReader) -> i64:
         return enable_accounts(book, command)
     if operation in (c.OPEN_ACCOUNT, c.CLOSE_ACCOUNT):
         return open_or_close_account(book, command, opens=operation == c.OPEN_ACCOUNT)
+    if operation == c.SET_DISCOUNT:
+        return set_discount(book, command)
     if operation == c.DEFINE_ASSET:
         return define_asset(book, command)
     if operation in _TRANSFER_TYPES:

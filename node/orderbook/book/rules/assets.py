@@ -1,4 +1,4 @@
-"""Commands of admins that enable, open and close accounts, and define assets. Repeating them changes nothing."""
+"""Commands of admins that enable, open and close accounts, set discounts, and define assets. All are idempotent."""
 
 from __future__ import annotations
 
@@ -93,6 +93,26 @@ def open_or_close_account(book: Book, command: CommandReader, opens: bool) -> i6
         book.touch(trader)
         book.forget_idle(trader)
     book.events.write(c.ACCOUNT_OPENED if opens else c.ACCOUNT_CLOSED, trader.name, is_new)
+    return c.OK
+
+
+def set_discount(book: Book, command: CommandReader) -> i64:
+    if not command.ends_between(at.DISCOUNT_TRADER, at.DISCOUNT_TAKER):
+        return c.MALFORMED
+    if not book.has_accounts:
+        return c.NO_ACCOUNTS
+    name = command.name(at.DISCOUNT_TRADER)
+    if name is None or not name.is_valid_trader:
+        return c.INVALID_TRADER
+    trader = book.trader_of(name)
+    maker = command.field_or(at.DISCOUNT_MAKER, trader.maker_discount)
+    taker = command.field_or(at.DISCOUNT_TAKER, trader.taker_discount)
+    if min(maker, taker) < 0 or max(maker, taker) > c.BASIS_POINTS:
+        return book.explain(c.INVALID_LIMIT, f"a discount is from 0 to {c.BASIS_POINTS} basis points")
+    trader.maker_discount, trader.taker_discount = maker, taker
+    book.touch(trader)
+    book.forget_idle(trader)
+    book.events.write(c.DISCOUNT_SET, trader.name, maker, taker)
     return c.OK
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from mypy_extensions import i64
 
 from orderbook.book.messages import constants as c
-from orderbook.book.rules.accounts import update_hold
+from orderbook.book.rules.accounts import assign_fee_rates, update_hold
 from orderbook.book.rules.cancels import cancel_order, cancel_partner, expire_or_cancel, is_overdue
 from orderbook.book.rules.matching import match
 from orderbook.book.rules.rates import count_matches
@@ -24,7 +24,7 @@ def accept(book: Book, order: LiveOrder) -> None:
     pair = order.side.pair
     order.session = book.batch.session
     order.created = order.updated = book.now
-    order.fee_rates = pair.fee_rates
+    assign_fee_rates(order)
     order.side.accepted += 1
     book.start_reports(order)
     update_hold(book, order)
@@ -105,7 +105,7 @@ def _start(book: Book, order: LiveOrder) -> None:
     order.status, order.updated = c.STATUS_OPEN, book.now
     order.price = side.limit_within(order.price, pair.stops.centre)
     if order.pays_per_fill():  # it held nothing, so old rates would be free to keep
-        order.fee_rates = pair.fee_rates
+        assign_fee_rates(order)
     update_hold(book, order)
     pair.triggered += 1
     book.events.report(order, c.EXECUTION_TRIGGERED)

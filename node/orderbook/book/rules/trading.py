@@ -14,7 +14,7 @@ from mypy_extensions import i64
 from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.names import is_pair_name
-from orderbook.book.rules.accounts import update_hold
+from orderbook.book.rules.accounts import assign_fee_rates, update_hold
 from orderbook.book.rules.administration import administer
 from orderbook.book.rules.cancels import cancel_order, cancel_quantity, expire_due, unless_overdue
 from orderbook.book.rules.deliveries import post_delivery, post_rest, run_mailbox_command
@@ -425,7 +425,7 @@ def _change(book: Book, order: LiveOrder, price: i64, quantity: i64) -> None:
     keeps_priority = order.keeps_priority(price, quantity)
     count_towards_rate(book, order.trader, 1 + order.further_parts(quantity - order.quantity))
     if not order.only_shrinks(price, quantity):
-        order.fee_rates = order.side.pair.fee_rates
+        assign_fee_rates(order)
     if keeps_priority:
         book.reduce(order, order.quantity - quantity)
     else:

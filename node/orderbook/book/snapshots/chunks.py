@@ -16,6 +16,7 @@ t    traders, by name: name, has account, max open orders, rate commands, rate w
      max stops, is suspended, deadline
 s    suspensions: trader, reason, whether withdrawals are frozen, since
 v    revocations, oldest first: name, first valid time of issue
+g    discounts: trader, maker, taker
 m    balances: trader, asset, free, held, carry
 w    open withdrawals: the fields of a ``Withdrawal``
 d    runs of records, see ``references``
@@ -89,6 +90,7 @@ def dump(book: Book) -> Iterator[bytes]:
     yield from _chunks("s", [], suspensions, _RESTRICTIONS_PER_CHUNK)
     yield from _chunks("v", [], book.revocations.by_name.items(), _RESTRICTIONS_PER_CHUNK)
     trader_indexes = {trader.name: index for index, trader in enumerate(traders)}
+    yield from _chunks("g", [], _discount_rows(traders), _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("m", [], _balance_rows(traders), _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("w", [], book.ledger.withdrawals.values(), _WITHDRAWALS_PER_CHUNK)
     yield from _chunks("d", [], book.ledger.references.runs(_RECORDS_PER_RUN), _RUNS_PER_CHUNK)
@@ -145,7 +147,7 @@ class _Loader:
             _load_cancels(self.book, rows)
         elif letter == "x":
             self.book.note_mailboxes(self.book.mailboxes.load(rows))
-        elif letter in ("o", "k", "r", "t", "s", "v", "m", "w", "d", "p", "u", "a"):
+        elif letter in ("o", "k", "r", "t", "s", "v", "g", "m", "w", "d", "p", "u", "a"):
             for row in rows:
                 self._load_row(letter, row)
         elif letter != "e" or rows != [len(self.book.orders)]:
@@ -168,6 +170,10 @@ class _Loader:
         elif letter == "v":
             name, valid_from = row
             book.revocations.add(name, valid_from)
+        elif letter == "g":
+            trader, maker, taker = row
+            self.traders[trader].maker_discount, self.traders[trader].taker_discount = maker, taker
+            book.touch(self.traders[trader])
         elif letter == "m":
             trader, asset, free, held, carry = row
             if not 0 <= asset < len(book.ledger.assets):
@@ -231,6 +237,12 @@ def _link_to_stop(book: Book, limit: LiveOrder) -> None:
 def _order_rows(orders: list[LiveOrder], trader_indexes: dict[str, int]) -> Iterator[tuple[Any, ...]]:
     for order in orders:
         yield to_row(order, trader_indexes)
+
+
+def _discount_rows(traders: list[TraderState]) -> Iterator[tuple[Any, ...]]:
+    for index, trader in enumerate(traders):
+        if trader.has_discount():
+            yield (index, trader.maker_discount, trader.taker_discount)
 
 
 def _balance_rows(traders: list[TraderState]) -> Iterator[tuple[Any, ...]]:

@@ -42,6 +42,11 @@ def points_up(price: i64, points: i64) -> i64:
     return price - points_down(price, BASIS_POINTS - points)
 
 
+def discounted(rate: i64, points: i64) -> i64:
+    """Return a fee rate after a discount in basis points, rounded down."""
+    return points_down(rate, BASIS_POINTS - points)
+
+
 def exceeds_share(own: i64, used: i64, total: i64) -> bool:
     """Return whether a trader that has ``own`` of a shared bound may take no more; the rule of ``raftgroup.shares``."""
     return own >= total - (total >> 2) - used and not is_little(own, total)

@@ -55,8 +55,9 @@ class TraderState:
     __slots__ = (
         "balances", "by_client_id", "contribution", "deadline", "detailed", "dropped", "finished", "first",
         "first_finished", "has_account", "has_mailbox", "is_dirty", "is_registered", "is_suspended", "last",
-        "last_finished", "last_row", "max_open_orders", "max_stops", "name", "open_orders", "packed_name",
-        "rate_commands", "rate_window_ms", "reserved", "slot", "stops", "text", "window_count", "window_end",
+        "last_finished", "last_row", "maker_discount", "max_open_orders", "max_stops", "name", "open_orders",
+        "packed_name", "rate_commands", "rate_window_ms", "reserved", "slot", "stops", "taker_discount", "text",
+        "window_count", "window_end",
     )  # fmt: skip
 
     def __init__(self, name: str) -> None:
@@ -79,6 +80,8 @@ class TraderState:
         self.first_finished: LiveOrder | None = None  # kept orders that are not plain, linked by ``trader_next``
         self.last_finished: LiveOrder | None = None
         self.balances = vec[i64]()  # free, held and carry of each asset, up to the last one that it has received
+        self.maker_discount: i64 = 0  # basis points
+        self.taker_discount: i64 = 0
         self.max_open_orders: i64 = -1  # individual limits; -1 selects the default
         self.rate_commands: i64 = -1
         self.rate_window_ms: i64 = -1
@@ -103,10 +106,13 @@ class TraderState:
     def has_controls(self) -> bool:
         return self.max_stops >= 0 or self.is_suspended or self.deadline != 0
 
+    def has_discount(self) -> bool:
+        return (self.maker_discount | self.taker_discount) != 0
+
     def is_idle(self) -> bool:
         if self.open_orders or self.finished or self.reserved or self.has_account or self.has_mailbox:
             return False
-        return self.window_end == 0 and not self.has_limits() and not self.has_controls()
+        return self.window_end == 0 and not self.has_limits() and not self.has_controls() and not self.has_discount()
 
     def memory(self) -> i64:
         """Return the bytes that count for the trader's share of the book."""
@@ -136,6 +142,8 @@ class TraderState:
         total = self._mix_limits()
         if self.has_account:
             total = stir(total, self.text)
+        if self.has_discount():
+            total = mix_integers([total, self.text, self.maker_discount, self.taker_discount])
         for asset in range(self.count_assets()):
             free, held = self.balance(asset)
             carry = self.carry(asset)

@@ -19,6 +19,7 @@ from orderbook.cli.group.configuration import configuration
 from orderbook.cli.group.status import duration
 from orderbook.cli.venue.mailboxes import mailboxes
 from orderbook.cli.venue.restrictions import reinstate, revoke, suspend
+from orderbook.cli.venue.traders import discount
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Result
 from orderbook.client.errors import ApiRejected, GroupError, Unavailable
@@ -316,7 +317,7 @@ admin = Subcommands(
     [
         with_credentials(command)
         for command in (
-            halt, resume, suspend, reinstate, revoke, configuration, mailboxes,
+            halt, resume, suspend, reinstate, revoke, discount, configuration, mailboxes,
             members, transfer_leadership, snapshot, set_log_time_back, recover,
         )
     ],

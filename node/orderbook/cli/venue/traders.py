@@ -1,4 +1,4 @@
-"""``orderbook traders``, and the check for mistyped names that other commands use."""
+"""``orderbook traders``, ``orderbook admin discount``, and the check for mistyped names that other commands use."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Annotated, Any
 
 import typer
 
-from orderbook.book import Suspension
+from orderbook.book import Discount, Suspension
 from orderbook.book.messages.queries import MAX_PAGE
 from orderbook.cli.framework.connection import DEFAULT_NODES, AsJson, Nodes, Timeout, fail, run
 from orderbook.cli.framework.options import After
@@ -17,6 +17,7 @@ from orderbook.cli.framework.tables import PlainTable, print_json, print_next, p
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import ApiRejected
 from orderbook.client.mistyped_names import describe_missing_account
+from orderbook.client.pair_settings import read_discount, require_percentage, written_discount
 from orderbook.client.pairs import plain
 from orderbook.client.records import Page, Trader
 
@@ -54,6 +55,40 @@ def traders(
         fail(_unknown_account(f"{close} has no account"), as_json=as_json)
 
 
+def discount(
+    trader: Annotated[str, typer.Argument(help="Name of the trader.")],
+    maker: Annotated[str | None, typer.Option(metavar="PERCENT", help="Discount on maker fees, up to 100%.")] = None,
+    taker: Annotated[str | None, typer.Option(metavar="PERCENT", help="Discount on taker fees, up to 100%.")] = None,
+    node: Nodes = DEFAULT_NODES,
+    timeout: Timeout = 15.0,
+    as_json: AsJson = False,
+) -> None:
+    """Show or set the discount of a trader on the fees of all pairs.
+
+    With 100%, the trader pays no fee, and 0% ends a discount. An omitted discount stays as it is. Open orders keep
+    their fees.
+
+    Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
+
+    Example: orderbook admin discount bob --maker 100% --taker 25%
+    """
+    try:
+        for name, text in ("--maker", maker), ("--taker", taker):
+            require_percentage("0" if text is None else text, name)
+            read_discount(text, name)
+    except ValueError as error:
+        raise typer.BadParameter(str(error)) from error
+
+    async def job(client: AsyncClient) -> Discount:
+        await warn_if_unknown(client, trader)
+        if maker is None and taker is None:
+            return await client.discount(trader=trader)
+        return await client.set_discount(trader, maker=maker, taker=taker)
+
+    found = run(node, job, timeout=timeout, as_json=as_json)
+    print_result({"trader": trader, **found._asdict()}, f"{trader} gets {written_discount(found)}", as_json)
+
+
 def confirm_new_account(trader: str, node: str, timeout: float, as_json: bool) -> None:
     """Return if the trader has an account, or if the user confirms the name on a terminal. Otherwise exit with 1."""
     doubt = run(node, lambda client: _doubt_about(client, trader), timeout=timeout, as_json=as_json)
@@ -86,11 +121,13 @@ def _print_traders(page: Page[Trader], as_json: bool) -> None:
     if as_json:
         print_json({"traders": [*map(_document, page)], "next": page.next})
         return
-    table = PlainTable("trader", "orders", "asset", "free", "held", "suspended")
+    has_discounts = any(any(one.discount) for one in page)
+    table = PlainTable("trader", "orders", "asset", "free", "held", "suspended", *["discount"] * has_discounts)
     for one in page:
         balances = [(each.asset, plain(each.free), plain(each.held)) for each in one.balances.values()]
         first, *others = balances or [("", "", "")]
-        table.add_row(one.trader, str(one.open_orders), *first, _suspension(one.suspension))
+        terms = [written_discount(one.discount)] if any(one.discount) else []
+        table.add_row(one.trader, str(one.open_orders), *first, _suspension(one.suspension), *terms)
         for balance in others:
             table.add_row(one.trader, "", *balance)
     show(table)
@@ -98,7 +135,8 @@ def _print_traders(page: Page[Trader], as_json: bool) -> None:
 
 
 def _document(trader: Trader) -> dict[str, Any]:
-    return asdict(trader) | {"suspension": trader.suspension and trader.suspension._asdict()}
+    suspension = trader.suspension and trader.suspension._asdict()
+    return asdict(trader) | {"suspension": suspension, "discount": trader.discount._asdict()}
 
 
 def _suspension(suspension: Suspension | None) -> str:

@@ -68,6 +68,7 @@ _OF_MARKETS = {
     "is_maker": "the order was resting when this fill happened",
     "last_price": "price of the last fill",
     "last_quantity": "quantity of the last fill",
+    "discount": "discount of the trader on the fees of its new orders",
     "last_fee": "fee of the last fill",
     "last_time_ms": "log time of the last fill, in milliseconds since 1970",
     "first_id": "`trade_id` of the first fill",

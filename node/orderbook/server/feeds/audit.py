@@ -33,6 +33,7 @@ _AUDITED = {
     EventKind.RESUMED,
     EventKind.KILLED,
     EventKind.CONFIGURED,
+    EventKind.DISCOUNT_SET,
     EventKind.SUSPENDED,
     EventKind.REINSTATED,
     EventKind.TOKENS_REVOKED,

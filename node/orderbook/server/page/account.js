@@ -45,6 +45,7 @@ export class Account {
       this.session.get("/v1/configuration", { ...later, trader: this.name }),
     ]);
     this.balances = money?.balances ?? null;
+    this.discount = money?.discount ?? null;
     this.suspension = suspension;
     this.hasMoreOrders = open.more;
     this.changed({ orders: this.orders.load(open.orders, finished.orders) });
@@ -79,9 +80,14 @@ export function freeOf({ balances }, asset) {
   return balances && BigInt(balances.find((balance) => balance.asset === asset)?.free ?? 0);
 }
 
+/** Return the rate that a new order pays as "maker" or "taker", in millionths. The book rounds it down too. */
+export function feeRate({ discount }, pair, role) {
+  return Math.floor((pair[`${role}_fee`] * (10_000 - (discount?.[`${role}_bps`] ?? 0))) / 10_000);
+}
+
 function nothing(name) {
   const stored = { orders: { rows: [], more: false }, fills: { rows: [], more: false } };
-  return { name, orders: new OwnOrders(), fills: new OwnFills(name), balances: null, suspension: null, hasMoreOrders: false, stored };
+  return { name, orders: new OwnOrders(), fills: new OwnFills(name), balances: null, discount: null, suspension: null, hasMoreOrders: false, stored };
 }
 
 /** The data of a user who cannot trade. */

@@ -1,7 +1,7 @@
 // The form for new orders. It checks the fields, estimates the effect of the order, and asks for confirmation if the price is
 // far from the market, or meets an order of the user. On a phone it is a sheet that the buttons Buy and Sell open.
 
-import { freeOf, NO_ACCOUNT } from "./account.js";
+import { feeRate, freeOf, NO_ACCOUNT } from "./account.js";
 import { notify } from "./controls.js";
 import { byId, element, mark, write } from "./elements.js";
 import { NO_MARKET } from "./market.js";
@@ -163,7 +163,8 @@ export class OrderForm {
     if (this.asking) write(byId("question-why"), this.warning ?? "The market has changed, and the warning no longer applies.");
     const free = market === NO_MARKET ? null : freeOf(account, this.given);
     write(byId("entry-free"), free === null ? "–" : this.pairs.money(free, this.given));
-    write(byId("entry-fees"), market === NO_MARKET ? "–" : `${pair.maker_fee / 10_000} % / ${pair.taker_fee / 10_000} %`);
+    const rate = (role) => `${feeRate(account, pair, role) / 10_000} %`;
+    write(byId("entry-fees"), market === NO_MARKET ? "–" : `${rate("maker")} / ${rate("taker")}`);
     const sent = told && account.orders.find(told.id);
     if (sent) this.say(`${told.about}: ${standing(sent, told.market)}.`, "good", told);
   }

@@ -66,6 +66,7 @@ export class StatementPanel {
       `days in ${answer.zone}`,
       `${answer.reconciled ? "reconciled" : "not reconciled"} with your balances at log index ${answer.index}`,
       ...answer.notes.map(({ message }) => message),
+      ...answer.discounts.map(discountInWords),
       ...(answer.more ? [`these are the first ${EVENTS} trades and transfers; the download has all`] : []),
     ];
     this.show(answer, sentences.map((text) => `${capitalised(text)}.`).join(" "));
@@ -88,6 +89,10 @@ export class StatementPanel {
 function failure(error) {
   if (!isOfNode(error)) throw error;
   return error.code === "no_history" ? "This group has no history, and therefore no statements." : capitalised(error.message);
+}
+
+function discountInWords({ time, maker_bps: maker, taker_bps: taker }) {
+  return `from ${moment(Date.parse(time))}: ${maker / 100} % off maker fees, ${taker / 100} % off taker fees`;
 }
 
 function shown(amounts) {

@@ -18,17 +18,19 @@ from orderbook.addons.binance.errors import SpotError
 from orderbook.addons.binance.key_checks import MAX_AHEAD_MS, MAX_WINDOW_MS
 from orderbook.addons.binance.stream_sockets import StreamConnection
 from orderbook.addons.binance.streams import Streams
+from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.binance.time_units import in_microseconds
 from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.addons.gateway.access import TIMEOUT_SECONDS
 from orderbook.addons.gateway.keys import Keys
-from orderbook.book import Command, CommandResult, FindOrder
+from orderbook.book import Command, CommandResult, Discount, FindOrder
 from orderbook.book.messages.constants import RESERVED_MS
+from orderbook.book.messages.queries import AccountView
 from orderbook.protocol.candles import DAY, HOUR
 from raftgroup.sessions.errors import Unavailable
 from support.book.market import Market
 from support.gateway.spot_client import check, key_entry, key_of, signature
-from support.gateway.symbols import SYMBOLS
+from support.gateway.symbols import PAIR, SYMBOLS
 
 NOW = 20_000 * DAY + HOUR
 FORMS = ("ACK", "RESULT", "FULL")
@@ -43,6 +45,7 @@ class Api:
         self.venue = Mock(runtime=Mock(wall_ms=lambda: NOW, monotonic=lambda: 0), symbols=SYMBOLS)
         self.venue.strangers.turn = AsyncMock()
         self.venue.history = AsyncMock(return_value=[])
+        self.venue.read = AsyncMock(return_value=AccountView("alice", [], Discount(0, 0)))
         self.venue.log_time_ms = AsyncMock(return_value=NOW)
         no_trades = {"start_ms": 0, "time_ms": NOW, "gaps": 0, "statistics": []}
         self.venue.ask_history = AsyncMock(side_effect=lambda _table, window, _reader: no_trades | window)
@@ -95,6 +98,21 @@ def signed(query: str, timestamp: int = NOW) -> str:
 async def test_the_signature_of_an_order_is_useless_at_other_endpoints(api: Api, route: str) -> None:
     assert (await api(route, signed(ORDER)))["code"] == -1104
     api.execute.assert_not_awaited()
+
+
+async def test_each_endpoint_with_commissions_shows_the_rates_after_the_discount(api: Api) -> None:
+    api.venue.symbols = Symbols([PAIR._replace(maker_fee=400)], {"ETH": 8, "USDC": 6})
+    api.venue.read.return_value = AccountView("alice", [], Discount(7500, 3333))
+    api.venue.client.return_value.query.return_value = None
+    rates = {"maker": "0.000100", "taker": "0.000500", "buyer": "0", "seller": "0"}
+    check(await api("GET account", signed("recvWindow=9")), makerCommission=1, takerCommission=5, commissionRates=rates)
+    check(await api("GET account/commission", signed("symbol=ETHUSDC")), standardCommission=rates)
+    check(
+        await api("POST order/test", signed(f"{ORDER}&computeCommissionRates=true")), standardCommissionForOrder=rates
+    )
+    url = URL(f"/sapi/v1/asset/tradeFee?{signed('symbol=ETHUSDC')}", encoded=True)
+    [fees] = await (await api.http.get(url, headers={"X-MBX-APIKEY": key_of("alice")})).json()
+    check(fees, makerCommission=rates["maker"], takerCommission=rates["taker"])
 
 
 async def test_a_replayed_order_has_the_same_client_order_id_in_every_spelling(api: Api) -> None:

@@ -74,6 +74,7 @@ PINNED = [
     (book.EnableAccounts(), "919113"),
     (book.OpenAccount("t"), "91921fa174"),
     (book.CloseAccount("t"), "919220a174"),
+    (book.SetDiscount("t", 0, 2), "91941ea1740002"),
     (book.DefineAsset("A", 2, True), "919414a14102c3"),
     (book.DefineAsset("A"), "919314a14108"),
     (book.Deposit("x", 1, "t", "A", 2**53, "r"), "919715a178a17201a174a141b039303037313939323534373430393932"),

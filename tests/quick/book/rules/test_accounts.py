@@ -12,10 +12,12 @@ from orderbook.book import (
     DefinePair,
     Deposit,
     EnableAccounts,
+    OpenAccount,
     PairSpec,
     PlaceOco,
     PlaceOrder,
     RequestWithdrawal,
+    SetDiscount,
     SettleWithdrawal,
     Side,
 )
@@ -73,6 +75,70 @@ def test_an_amend_gets_the_present_fee_rates_unless_it_only_reduces_the_order(ch
     market.amend(1, **change)
     market.buy(2, 10, at=100)
     assert market.find(1).fee == fee
+
+
+@pytest.mark.parametrize(
+    ("maker", "taker", "paid"),
+    [(0, 0, (1000, 300)), (10_000, 0, (0, 300)), (0, 10_000, (1000, 0)), (2500, 5000, (750, 150)), (1, 9999, (999, 0))],
+)
+def test_a_discount_reduces_the_rate_of_its_role_and_rounds_it_down(maker, taker, paid):
+    market = funded(eth=10**6, usdc=10**6, maker_fee=1000, taker_fee=300)
+    market.do(SetDiscount("alice", maker, taker), SetDiscount("bob", maker, taker), SetDiscount("carol", 77, 77))
+    market.sell(1, 10**6, at=1)
+    market.buy(2, 10**6, at=1)
+    assert (market.find(1).fee, market.find(2).fee) == paid
+    assert market.balances("alice") == {"USDC": (10**6 - paid[0], 0)}
+
+
+@pytest.mark.parametrize(("change", "fee"), [({}, 0), ({"quantity": 10}, 0), ({"quantity": 20}, 50)])
+def test_an_order_keeps_its_discount_until_an_amend_gives_it_the_present_one(change, fee):
+    market = funded(maker_fee=100_000)
+    market.do(SetDiscount("alice", 10_000))
+    market.sell(1, 11, at=100)
+    market.do(SetDiscount("alice", 5000))
+    if change:
+        market.amend(1, **change)
+    market.buy(2, 10, at=100)
+    assert market.find(1).fee == fee
+
+
+def test_a_stop_that_holds_nothing_gets_the_discount_of_its_start():
+    market = funded(taker_fee=500_000)
+    market.buy(1, 10, None, kind="market", trigger_price=10)
+    market.do(SetDiscount("bob", taker_bps=6000))
+    market.sell(2, 12, at=10)
+    market.buy(3, 2, at=10)
+    assert market.find(1).fee == 2
+
+
+def test_an_omitted_discount_stays_and_an_invalid_command_changes_nothing():
+    market = funded()
+    market.do(SetDiscount("erin", 1, 2), SetDiscount("erin", 10_000))
+    for invalid in (10_001, 5), (5, 10_001), (-1, 5), (5, -1):
+        assert market.do(SetDiscount("erin", *invalid)) == ["rejected 0 invalid_limit"]
+    assert market.machine.query(Balances("erin")).discount == (10_000, 2)
+    market.do(SetDiscount("erin", taker_bps=0))
+    assert market.machine.query(Balances("erin")).discount == (10_000, 0)
+    assert Market().do(SetDiscount("erin", 1)) == ["rejected 0 no_accounts"]
+
+
+def test_each_discount_has_its_own_state_hash_and_an_ended_one_leaves_no_state():
+    market = funded()
+    before, hashes = (market.machine.state_hash, market.machine.statistics().size), set()
+    for trader in "erin", "fred", "bob":
+        for discount in (1, 0), (2, 0), (0, 1), (0, 2), (0, 0):
+            market.do(SetDiscount(trader, *discount))
+            hashes.add(market.machine.state_hash)
+    assert len(hashes) == 13
+    assert (market.machine.state_hash, market.machine.statistics().size) == before
+
+
+def test_a_discount_hides_no_other_state_from_the_hash_and_survives_a_snapshot_of_many_traders():
+    market = funded()  # it compares the hash after a restore
+    market.do(*(SetDiscount(f"trader {number}", 1) for number in range(4100)))
+    before = market.machine.state_hash
+    market.do(OpenAccount("trader 0"))
+    assert market.machine.state_hash != before
 
 
 def test_the_largest_amounts_are_exact():

@@ -86,6 +86,7 @@ def test_a_text_is_accepted_up_to_its_length(row, longest, why):
         ((c.SUSPEND, "bob"), 5),
         ((c.REVOKE, "bob"), 2),
         ((c.REINSTATE, "bob"), 2),
+        ((c.SET_DISCOUNT, "bob"), 4),
         ((c.PLACE_OCO, *BID[1:], *[None] * 17, 200), 29),
         ((c.DEPOSIT, "r", None, 1, "bob", "A", 1), 7),
         ((c.VOID_WITHDRAWAL, "r"), 3),

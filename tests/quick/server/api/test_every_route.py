@@ -95,6 +95,7 @@ async def use_accounts(root: Path) -> set[tuple[str, str, int]]:
         await http.call("POST", "/v1/suspend", {"trader": "bob"})
         await http.call("POST", "/v1/reinstate", {"trader": "bob"})
         await http.call("POST", "/v1/accounts/close", {"trader": "eve"})
+        await http.call("POST", "/v1/discounts", {"trader": "eve", "maker_bps": 5000})
         for name in ("account", "traders", "open_orders"):
             await http.call("GET", f"/v1/{name}")
         await http.call("POST", "/v1/revoke", {"name": "bob"})

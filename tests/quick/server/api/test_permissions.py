@@ -40,7 +40,7 @@ ROUTES = {
         PUT configuration, POST log_time, PUT members, POST leadership, POST recovery, POST snapshot,
         POST group/promote, POST group/demotion, DELETE group/demotion, POST group/archive/check,
         POST group/archive/abandon, POST accounts, POST accounts/close, POST revoke, POST pairs/{base}/{quote}/delist,
-        POST mailboxes/drop,
+        POST mailboxes/drop, POST discounts,
     """,
 }
 ORDER = book.Order(5, PAIR, book.Side.BID, 300, 1)
@@ -79,6 +79,7 @@ COMMANDS: dict[str, list[book.Command]] = {
         book.Reinstate("bob"),
         book.OpenAccount("bob"),
         book.CloseAccount("bob"),
+        book.SetDiscount("bob", 1),
         book.Revoke("bob"),
         book.DelistPair(PAIR),
         book.DropMailbox("DESK", "root"),

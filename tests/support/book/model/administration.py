@@ -205,6 +205,17 @@ def close_account(state: State, trader: str) -> None:
     state.accounts.discard(trader)
 
 
+def set_discount(state: State, trader: str, maker_bps: int | None, taker_bps: int | None) -> None:
+    require(state.has_accounts, "no_accounts")
+    require(1 <= len(trader) <= 256, "invalid_trader")
+    require(within(maker_bps, 0, 10_000) and within(taker_bps, 0, 10_000), "invalid_limit")
+    old_maker, old_taker = state.discounts.pop(trader, (0, 0))
+    new = (old_maker if maker_bps is None else maker_bps, old_taker if taker_bps is None else taker_bps)
+    if any(new):
+        state.discounts[trader] = new
+    state.emit("discount_set", trader, *new)
+
+
 def define_asset(state: State, asset: str, decimals: int, small_supply: bool) -> None:
     require(state.has_accounts, "no_accounts")
     require(ASSET.fullmatch(asset) and 0 <= decimals <= 18, "invalid_asset")
@@ -233,5 +244,6 @@ COMMANDS = {
     "EnableAccounts": enable_accounts,
     "OpenAccount": open_account,
     "CloseAccount": close_account,
+    "SetDiscount": set_discount,
     "DefineAsset": define_asset,
 }

@@ -256,7 +256,7 @@ def start_stops(state: State, pair: Pair) -> None:
         stop.limit, stop.has_started = stop.limit_now(), True
         stop.price = stop.price and stop.limit
         if not stop.holds:
-            stop.maker_fee, stop.taker_fee = pair.maker_fee, pair.taker_fee
+            state.give_rates(stop)
         report(state, stop, "triggered")
         if stop.price and not (pair.in_band(stop.price) and state.level_has_room(stop)):
             end(state, stop, "price_limit")

@@ -371,6 +371,7 @@ class State:
         self.accounts: set[str] = set()
         self.owned: Counter[tuple[str, str]] = Counter()  # free and held units, by trader and asset
         self.unpaid: dict[tuple[str, str], Fraction] = {}  # of fees, by trader and asset
+        self.discounts: dict[str, tuple[int, int]] = {}  # maker and taker, of the traders that have one
         self.references: dict[str, Transfer] = {}
         self.requests: dict[Transfer, tuple[int, int]] = {}  # the open ones, with their sequence
         self.reference_days = 35
@@ -443,6 +444,10 @@ class State:
         side = [each for each in self.orders if each.pair is order.pair and each.side == order.side]
         level = [each for each in side if each.price == order.price and each.phase == "resting" and each.id != order.id]
         return 2**63 - 1 - sum(each.part for each in level)
+
+    def give_rates(self, order: Order) -> None:
+        maker, taker = (1 - Fraction(points, 10_000) for points in self.discounts.get(order.trader, (0, 0)))
+        order.maker_fee, order.taker_fee = int(order.pair.maker_fee * maker), int(order.pair.taker_fee * taker)
 
     def limit_of(self, trader: str, name: str) -> int:
         return self.limits.get(trader, {}).get(name, self.limits[""][name])
@@ -526,7 +531,7 @@ class State:
         owners = (
             {order.trader for order in (*self.orders, *self.reserved)} | self.accounts | self.traders_with_reports()
         )
-        return owners.union(self.kept, self.limits, self.windows, self.timers, self.suspended) - {""}
+        return owners.union(self.kept, self.limits, self.windows, self.timers, self.suspended, self.discounts) - {""}
 
     def size(self) -> int:
         levels = {(each.pair, each.side, each.price) for each in self.orders if each.phase == "resting"}

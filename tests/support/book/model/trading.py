@@ -91,8 +91,8 @@ def _check_funds(state: State, order: Order) -> None:
 
 
 def _accept(state: State, order: Order) -> None:
-    pair = order.pair
-    order.session, order.maker_fee, order.taker_fee = state.session, pair.maker_fee, pair.taker_fee
+    order.session = state.session
+    state.give_rates(order)
     order.created_ms = state.now
     details = (order.client_order_id, order.display, order.funds, order.worst_price, order.is_stop, order.linked)
     order.has_reports = any(details)
@@ -371,7 +371,7 @@ def amend_order(
     order.pair.begin_command()
     old = (order.price, order.shown_total, order.shown)
     if not only_shrinks:
-        order.maker_fee, order.taker_fee = order.pair.maker_fee, order.pair.taker_fee
+        state.give_rates(order)
     matching.shrink(order, order.quantity - quantity)
     if not keeps_place:
         matching.take_out(state, order)

@@ -84,10 +84,10 @@ async def list_assets(call: Call[NoParameters, ReadQuery, None]) -> Response:
 
 @route("GET /v1/balances", ACCOUNT_READERS, responses.BalancesResponse, missing=NO_ACCOUNTS)
 async def get_balances(call: Call[NoParameters, TraderQuery, None]) -> Response:
-    """Get the balances of a trader."""
+    """Get the balances of a trader, and its discount on fees."""
     account, index = await ask_accounts(call, Balances(call.trader(call.query.trader)))
     balances = list(map(document_of, account.balances))
-    return read_at(index, trader=account.trader, balances=balances)
+    return read_at(index, trader=account.trader, balances=balances, discount=document_of(account.discount))
 
 
 @route("GET /v1/invariants", AUDITORS, responses.InvariantsResponse, missing=NO_ACCOUNTS)

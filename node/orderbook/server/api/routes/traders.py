@@ -53,13 +53,14 @@ class OpenOrdersQuery(_ListQuery):
 
 
 class Trader(f.Document):
-    """A trader with an account, orders, limits or a suspension."""
+    """A trader with an account, orders, limits, a discount or a suspension."""
 
     trader: f.Name
     has_account: bool
     open_orders: Annotated[int, Field(description="including waiting stops")]
     suspension: responses.Suspension | None
     balances: Annotated[list[responses.Balance], Field(description="those that are not 0, sorted by asset")]
+    discount: responses.Discount
 
 
 class TradersResponse(f.Document):
@@ -109,7 +110,8 @@ async def list_open_orders(call: Call[f.NoParameters, OpenOrdersQuery, None]) ->
 
 def _trader_document(row: TraderView) -> dict[str, Any]:
     suspension = row.suspension and document_of(row.suspension)
-    return document_of(row) | {"suspension": suspension, "balances": [*map(document_of, row.balances)]}
+    money = {"balances": [*map(document_of, row.balances)], "discount": document_of(row.discount)}
+    return document_of(row) | {"suspension": suspension, **money}
 
 
 async def _ask(call: Call[Any, Any, Any], query: Traders | OpenOrders) -> QueryResult:
