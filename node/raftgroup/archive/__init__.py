@@ -4,10 +4,10 @@ objects   names, formats and signatures             bucket         the interface
 catalog   what can be restored, gaps, retention     object_store   S3, GCS, Azure and files, through obstore
 fences    how a branch gets exactly one successor   target         an index or a time, as users write it
 
-writer     archives the log of a running group      reader     lists an archive, and reads its objects
-ownership  its URL, its branch and its fence        replay     computes a state, and proves it
-holes      checks its newest chain                  source     the first state of a restored group or a standby
-                                                    takeover   the fences that such a group writes
+writer      archives the log of a running group     reader     lists an archive, and reads its objects
+ownership   its URL, its branch and its fence       replay     computes a state, and proves it
+continuity  finds objects of another history        source     the first state of a restored group or a standby
+holes       checks its newest chain                 takeover   the fences that such a group writes
 
 These rules make an archive exact, whichever members write it and whenever they fail:
 
@@ -18,7 +18,8 @@ These rules make an archive exact, whichever members write it and whenever they 
 3. Readers derive what can be restored from the names alone. A manifest could disagree with the objects.
 4. The group advances its position only after the object exists, and members keep their logs from this position on.
 5. A successor gets every entry up to this position (``fences``).
+6. A branch contains one history, even if the volumes of its group are restored or copied (``continuity``).
 
-``writer`` and ``takeover`` each begin with an example. Only ``object_store`` does I/O. The simulator runs all other
-modules.
+``writer``, ``continuity`` and ``takeover`` each begin with an example. Only ``object_store`` does I/O. The simulator
+runs all other modules.
 """

@@ -11,7 +11,7 @@ class Reason(StrEnum):
     UNAVAILABLE = "unavailable"  # a request to the store failed; a write may still have been executed
     DENIED = "denied"  # the credentials are missing, wrong or insufficient
     FOREIGN = "foreign"  # another group owns the URL
-    FENCED = "fenced"  # a successor has taken over, or the archive continues at another URL
+    FENCED = "fenced"  # a successor or another history has taken over, or the archive continues at another URL
     WRONG_KEY = "wrong_key"  # the archive is signed with another key
     NOT_DEMOTED = "not_demoted"  # the archive does not end with the demotion of a token
     EMPTY = "empty"
@@ -36,6 +36,13 @@ class Bucket(Protocol):
 
     def at(self, url: str) -> Bucket:
         """Return the objects below another URL, with the same credentials."""
+        ...
+
+    async def store(self) -> str:
+        """Return the name of the store, or "" if the URL alone determines it.
+
+        A replica of a bucket can have the same URL as the original, and differs from it only in this name.
+        """
         ...
 
     async def create(self, name: str, data: bytes) -> bool:

@@ -2,6 +2,8 @@
 
 obstore reads the usual variables of each store from the environment. A directory of credentials overrides them: it has
 a file for each variable, like a mounted Secret, and may have ``ca.crt``. It is read again after each failure.
+
+``SAME_STORE_AS`` is a variable of this module. It replaces the name of the store, for a store with several endpoints.
 """
 
 from __future__ import annotations
@@ -33,6 +35,11 @@ EXIT_POLLS, EXIT_POLL_SECONDS = 100, 0.05
 READ_BYTES = 1 << 20  # that the event loop copies at a time
 PAGE = 1000  # names in one request
 _PREFIXES = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
+_STORE_NAMES = {  # the variables that tell apart stores in which a URL can exist; the first one that is set counts
+    "s3": ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"),
+    "gs": (),
+    "az": ("AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_NAME"),
+}
 _INVALID_REQUEST = (
     "can't build a request; check that the endpoint starts with https:// or http://, and that no variable of the store"
     " contains a line break"
@@ -59,6 +66,15 @@ class ObjectStoreBucket:
             return self if url == self.url else ObjectStoreBucket(url, self._credentials)
         except ValueError as error:  # anyone who can create objects can put a URL into a fence
             raise ArchiveError(Reason.DAMAGED, f"invalid URL {url!r}: {error}") from error
+
+    async def store(self) -> str:
+        if self._directory is not None:
+            return ""
+        values = await asyncio.to_thread(self._read_credentials)
+        names = ("SAME_STORE_AS", *_STORE_NAMES[self._scheme])
+        found = next((source[name] for source in (values, os.environ) for name in names if source.get(name)), "")
+        host = found.lower().rpartition("://")[2].rpartition("@")[2].strip("/")
+        return "" if host.endswith(".amazonaws.com") else host  # the name of a bucket is unique in all regions
 
     async def create(self, name: str, data: bytes) -> bool:
         async with self._request(len(data)) as store:
@@ -135,15 +151,17 @@ class ObjectStoreBucket:
             reason = Reason.DENIED if denied or _DENIED.search(text) else Reason.UNAVAILABLE
             raise ArchiveError(reason, f"{self.url}: {_SECRETS.sub('', text)[:600]}") from error
 
+    def _read_credentials(self) -> dict[str, str]:
+        try:
+            files = [file for file in self._credentials.iterdir() if file.is_file()] if self._credentials else []
+            return {file.name: file.read_text().strip() for file in files}
+        except (OSError, UnicodeDecodeError) as error:
+            raise ArchiveError(Reason.DENIED, f"can't read the credentials in {self._credentials}: {error}") from error
+
     def _open(self) -> ObjectStore:
         if self._directory is not None:
             return LocalStore()
-        try:
-            files = [file for file in self._credentials.iterdir() if file.is_file()] if self._credentials else []
-            values = {file.name: file.read_text().strip() for file in files}
-        except (OSError, UnicodeDecodeError) as error:
-            raise ArchiveError(Reason.DENIED, f"can't read the credentials in {self._credentials}: {error}") from error
-        prefix = _PREFIXES[self._scheme]
+        values, prefix = self._read_credentials(), _PREFIXES[self._scheme]
         config: Any = {name.lower(): value for name, value in values.items() if name.startswith(prefix)}
         client: Any = {"allow_http": True, "timeout": timedelta(hours=2)}  # only an endpoint with http:// has no TLS
         if CA_FILE in values:

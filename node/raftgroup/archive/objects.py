@@ -3,6 +3,7 @@
     INCARNATION/branch                    ``Branch``: where the objects of this incarnation belong in the history
     INCARNATION/log/LAST-FIRST-TIME       ``Log``: the entries FIRST .. LAST; TIME is the log time of LAST, in ms
     INCARNATION/snapshots/INDEX           ``Snapshot``: the state after the entry INDEX
+    INCARNATION/cuts/INDEX                ``Cut``: the end of the log object after INDEX; see ``continuity``
     claim, fences/NUMBER                  see ``fences``
 
 Names sort by their first number. An object consists of a magic number (8 bytes), the format version (4), the SHA-256 of
@@ -36,6 +37,7 @@ _SIZED = struct.Struct(">BI")  # a type of msgpack, and a length
 _BIN_32, _ARRAY_32 = 0xC6, 0xDD
 _LOG_NAME = re.compile(r"([0-9a-f]{32})/log/([0-9]{20})-([0-9]{20})-([0-9]{1,14})")
 _SNAPSHOT_NAME = re.compile(r"([0-9a-f]{32})/snapshots/([0-9]{20})")
+_CUT_NAME = re.compile(r"([0-9a-f]{32})/cuts/([0-9]{20})")
 
 T = TypeVar("T")
 PublicKeys = Collection[str] | None  # each as 64 hexadecimal digits; None accepts any signature
@@ -85,6 +87,19 @@ class SnapshotName(Struct, frozen=True, order=True):
     @classmethod
     def parse(cls, name: str) -> SnapshotName | None:
         found = _SNAPSHOT_NAME.fullmatch(name)
+        return cls(int(found[2]), found[1]) if found else None
+
+
+class CutName(Struct, frozen=True):
+    after: int
+    incarnation: str
+
+    def __str__(self) -> str:
+        return f"{self.incarnation}/cuts/{self.after:020d}"
+
+    @classmethod
+    def parse(cls, name: str) -> CutName | None:
+        found = _CUT_NAME.fullmatch(name)
         return cls(int(found[2]), found[1]) if found else None
 
 

@@ -9,6 +9,7 @@ no URL, or not the configured one      claims the configured URL, which must be 
 a second URL is claimed                fences the present branch with the name of the new URL (``Left``)
 the branch is not of its incarnation   fences that branch, unless a recovery has done so, and opens one (``Opened``)
 its branch has a fence                 demotes the group
+its branch has another history         demotes the group (``continuity``)
 =====================================  ==============================================================================
 
 Each step can be repeated, by any member. During a rolling update, one with the old credentials can leave the old URL.
@@ -17,19 +18,21 @@ Each step can be repeated, by any member. During a rolling update, one with the 
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 
 import msgpack
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from msgspec.structs import replace
 
 from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
+from raftgroup.archive.continuity import Diverged, record_cut, require_continuation
 from raftgroup.archive.fences import Fence, Fenced, claim, create_fence, read_fence, succeed
-from raftgroup.archive.objects import Log, branch_name, encode, public_key_of
+from raftgroup.archive.objects import CutName, Damaged, Log, branch_name, encode, public_key_of
 from raftgroup.archive.reader import Archive, incarnations_in
 from raftgroup.groups.lifecycle.recovery import RecoveryRefused
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica.replica import Replica
-from raftgroup.groups.state.archive_state import Branch, Change, Claimed, Left, Opened, encode_record
+from raftgroup.groups.state.archive_state import ArchiveState, Branch, Change, Claimed, Cut, Left, Opened, encode_record
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
 from raftgroup.sessions.errors import GroupError
@@ -48,6 +51,8 @@ class Ownership:
         self._bucket = bucket
         self._key = key
         self._archive = Archive(bucket, [self.public_key])
+        self._recorded: tuple[Branch | None, int] = (None, 0)  # the cuts up to this index are in this branch
+        self._unrecorded_cut = 0  # the last cut whose name a damaged object has taken
 
     def archive_of(self, branch: Branch) -> Archive:
         """Return the archive that contains a branch."""
@@ -56,11 +61,9 @@ class Ownership:
         return self._archive
 
     def writable_branch(self, replica: Replica) -> Branch | None:
-        """Return the branch of the group if this member can write its objects."""
-        archive, branch = replica.state.archive, replica.state.archive.branch
-        if branch is None or not _is_open(replica, branch) or archive.is_fenced:
-            return None
-        return branch if branch.public_key == self.public_key else None
+        """Return the branch of the group if this member has the key to write its objects."""
+        branch = present_branch(replica)
+        return branch if branch is not None and branch.public_key == self.public_key else None
 
     def has_work(self, replica: Replica) -> bool:
         """Return whether ``advance`` has something to do or to report."""
@@ -98,8 +101,10 @@ class Ownership:
 
     async def _leave(self, replica: Replica, branch: Branch, following: Branch) -> None:
         bucket, own = self.archive_of(branch).bucket, Fence(following.incarnation, following.url)
+        await self.stop_if_diverged(replica, branch)  # a copy must not fence the living group
         if (found := await create_fence(bucket, branch.number, own)) != own:
             raise await _demote(replica, Fenced(bucket, branch.number, found))
+        await self.stop_if_diverged(replica, branch)  # as a takeover does, read to the end after the fence
         await change(replica, Left(branch.url))
 
     async def _open(self, replica: Replica, old: Branch) -> None:
@@ -120,6 +125,7 @@ class Ownership:
         if old.number:
             shared = replica.state.archive.position.index
             branch = Branch(own, old.url, old.public_key, number, old.incarnation, shared)
+        branch = replace(branch, store=await bucket.store())
         if branch.public_key == self.public_key:
             await self._write_record(branch)
         await change(replica, Opened(branch))
@@ -150,14 +156,52 @@ class Ownership:
             raise GroupError(str(fenced))
         raise await _demote(replica, fenced)
 
+    async def stop_if_diverged(self, replica: Replica, branch: Branch) -> None:
+        """If the branch has entries that the log of the group lacks, demote the group, and raise Diverged."""
+        try:
+            await self._require_continuation(replica, branch)
+        except Diverged as diverged:
+            await _demote(replica, diverged)
+            raise
+
+    async def _require_continuation(self, replica: Replica, branch: Branch) -> None:
+        await require_continuation(self.archive_of(branch), branch.incarnation, partial(_catch_up, replica))
+
+    async def record_cuts(self, replica: Replica, branch: Branch, state: ArchiveState) -> None:
+        """Record the waiting cuts of ``state`` in their order, or demote the group if another history was first."""
+        archive, after = self.archive_of(branch), state.settled_cut
+        for cut in state.cuts:
+            if self._recorded[0] != branch or self._recorded[1] < cut.index:
+                try:
+                    await record_cut(archive, CutName(after, branch.incarnation), cut, self._key)
+                except Diverged as diverged:
+                    await _demote(replica, diverged)
+                    raise
+                except Damaged:
+                    await self.stop_if_diverged(replica, branch)
+                    self._unrecorded_cut = cut.index
+                self._recorded = (branch, cut.index)
+            after = cut.index
+
+    async def check_before_report(self, replica: Replica, branch: Branch) -> None:
+        """Raise unless the group may report an object that it has stored.
+
+        If a cut could not be recorded, a copy of the group may have stored its own object at the same time. Both look
+        after they have written, so at least one of them finds the other.
+        """
+        await self.obey_fence(replica, branch)
+        if self._unrecorded_cut > replica.state.archive.settled_cut:
+            await self.stop_if_diverged(replica, branch)
+
     async def undemote(self, replica: Replica, principal: str) -> None:
-        """Let a demoted group execute commands again. Raises Fenced while its branch has a fence."""
+        """Let a demoted group execute commands again. Raises Fenced and Diverged while their causes last."""
         await _catch_up(replica)
         branch = replica.state.archive.branch
         if branch is not None and _is_open(replica, branch):  # otherwise the opening looks for the fence
             bucket = self.archive_of(branch).bucket
             if (found := await read_fence(bucket, branch.number)) is not None:
                 raise Fenced(bucket, branch.number, found, "; delete it only if this successor has never started")
+            await self._require_continuation(replica, branch)
         await propose(replica, EntryType.UNDEMOTE, b"", principal)
 
     async def fence_for_recovery(self, replica: Replica, successor: bytes, force: bool) -> str:
@@ -232,21 +276,31 @@ async def propose(replica: Replica, kind: EntryType, body: bytes = b"", principa
     return answer
 
 
-async def _catch_up(replica: Replica) -> None:
-    """Wait until this member has applied all that is committed now."""
+def present_branch(replica: Replica) -> Branch | None:
+    """Return the branch of the group, unless it is not open yet, or the group is fenced."""
+    archive, branch = replica.state.archive, replica.state.archive.branch
+    return branch if branch is not None and _is_open(replica, branch) and not archive.is_fenced else None
+
+
+async def _catch_up(replica: Replica) -> ArchiveState:
+    """Wait until this member has applied all that is committed now, and return the state of the archive then."""
     future: asyncio.Future[GroupError | None] = asyncio.get_running_loop().create_future()
     replica.read(lambda error: None if future.done() else future.set_result(error), READ_SECONDS)
     if (error := await future) is not None:
         raise error
+    return replica.state.archive
 
 
-async def _demote(replica: Replica, fenced: Fenced) -> Fenced:
-    await propose(replica, EntryType.DEMOTE, msgpack.packb(str(fenced)))
-    return fenced
+async def _demote(replica: Replica, cause: ArchiveError) -> ArchiveError:
+    await propose(replica, EntryType.DEMOTE, msgpack.packb(str(cause)))
+    return cause
 
 
 async def _require_last_entry(archive: Archive, replica: Replica) -> None:
-    """Raise ArchiveError unless the log of this member contains the last entry of the archive, by index and term."""
+    """Raise ArchiveError unless the log of this member contains the last entry of the archive.
+
+    The contents are compared, because a log from a restored volume can have another entry with this index and term.
+    """
     try:
         logs = (await archive.catalog()).logs
     except ArchiveError as error:
@@ -255,12 +309,13 @@ async def _require_last_entry(archive: Archive, replica: Replica) -> None:
         raise
     if (own := _own(replica)) in archive.ignored:
         raise ArchiveError(Reason.DAMAGED, f"the branch {own} of the archive is damaged")
-    node = replica.node
-    if logs and (last := logs[-1]).last > node.commit:
-        term = (await archive.read(last, Log)).entries[-1].term
-        if node.term_at(last.last) != term:
-            message = f"the archive ends at term {term}, index {last.last}, which the log of this member lacks"
-            raise ArchiveError(Reason.OUT_OF_RANGE, message)
+    if not logs or (last := logs[-1]).last <= replica.state.archive.settled_cut:
+        return
+    log = await archive.read(last, Log)
+    entry, cut = log.entries[-1], Cut(last.last, last.time_ms, log.state_hash)
+    if replica.node.entry_at(last.last) != entry and cut not in replica.state.archive.cuts:
+        message = f"the archive ends at term {entry.term}, index {last.last}, which the log of this member lacks"
+        raise ArchiveError(Reason.OUT_OF_RANGE, message)
 
 
 def _own(replica: Replica) -> str:

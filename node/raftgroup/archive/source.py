@@ -21,7 +21,13 @@ from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.fences import Fence, claim
 from raftgroup.archive.reader import Archive
 from raftgroup.archive.replay import Replay
-from raftgroup.archive.takeover import fences_after, refuse_if_fenced, refuse_if_successor_is_unreadable, write_fences
+from raftgroup.archive.takeover import (
+    fences_after,
+    refuse_if_copy,
+    refuse_if_fenced,
+    refuse_if_successor_is_unreadable,
+    write_fences,
+)
 from raftgroup.archive.target import END, Target
 from raftgroup.backoff import Backoff
 from raftgroup.groups.state.archive_state import Branch, Origin, Promotion, Takeover
@@ -219,6 +225,7 @@ class ArchiveSource:
         if not start.supersede:
             with _unless_forced([] if start.force else None):
                 await refuse_if_fenced(self.archive, successor)
+                await refuse_if_copy(self.archive)
         with _unless_forced(forced):
             await claim(destination.bucket, successor)
         last_fences: dict[Archive, int] = {}

@@ -29,6 +29,7 @@ from raftgroup.archive.fences import CLAIM, UNREADABLE, Fence, Fenced, create_fe
 from raftgroup.archive.reader import Archive
 
 _ADVICE = "; use this successor, or supersede it"
+_PUBLIC_STORE = "s3.amazonaws.com"  # the only store without a name that can share a URL with a store that has one
 
 
 async def refuse_if_fenced(archive: Archive, successor: str) -> None:
@@ -67,8 +68,21 @@ async def write_fences(archive: Archive, own: Fence, supersede: bool) -> AsyncIt
         if (branches := await archive.branches()) and branches[0].parent_url not in visited_urls:
             raise ArchiveError(Reason.DAMAGED, f"the archive {found.url} does not continue {bucket.url}")
         visited_urls.append(found.url)
-    if (branches := await archive.branches()) and branches[-1].url != bucket.url:
-        message = f"{bucket.url} is a copy of {branches[-1].url}, where the old group looks for its fence"
+    await refuse_if_copy(archive)
+
+
+async def refuse_if_copy(archive: Archive) -> None:
+    """Raise ArchiveError if the old group writes to another bucket, so that it would not find a fence in this one."""
+    url, branches = archive.bucket.url, await archive.branches()
+    if branches and branches[-1].url != url:
+        message = f"{url} is a copy of {branches[-1].url}, where the old group looks for its fence"
+        raise ArchiveError(Reason.UNAVAILABLE, message)
+    if branches and (written := branches[-1].store) != (read := await archive.bucket.store()):
+        message = (
+            f"{url} may be a replica, in which the old group would not find its fence: that group uses the store "
+            f"{written or _PUBLIC_STORE}, and this node uses {read or _PUBLIC_STORE} (if both names reach the same "
+            f"store, add SAME_STORE_AS={written or _PUBLIC_STORE} to the credentials of this node)"
+        )
         raise ArchiveError(Reason.UNAVAILABLE, message)
 
 

@@ -5,7 +5,7 @@ position has passed it. In this example, the position is 100, and the group has 
 
 1. The leader proposes a consistency check, which gets the index 110. It then proposes ARCHIVE_CUT with the state hash
    of the majority at this index. Such a *cut* determines the end of the next object for all members.
-2. One member stores the entries 101 to 110 as an object.
+2. One member records this cut in the archive (``continuity``), and stores the entries 101 to 110 as an object.
 3. This member looks for the fence of its branch. If there is none, it proposes ARCHIVED, and the position becomes 110.
 4. If there is a fence, a successor has taken over, and may have read the archive before step 2. So the member demotes
    the group instead, and the position stays at 100. ``takeover`` shows the same example from the successor's side.
@@ -36,8 +36,8 @@ from msgspec.structs import replace
 from raftgroup.archive.bucket import ArchiveError, Bucket, Reason
 from raftgroup.archive.catalog import Catalog, Retention
 from raftgroup.archive.holes import find_hole
-from raftgroup.archive.objects import Damaged, Log, LogName, Snapshot, SnapshotName, encode
-from raftgroup.archive.ownership import Ownership, change, propose
+from raftgroup.archive.objects import CutName, Damaged, Log, LogName, Snapshot, SnapshotName, encode
+from raftgroup.archive.ownership import Ownership, change, present_branch, propose
 from raftgroup.backoff import Backoff
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica.replica import Replica
@@ -138,13 +138,16 @@ class Archiver:
         self._watches = 0
         self._watched_position = self._position_or_none()  # at the end of the last watch
         pauses = runtime.random, options.writer_timeout / 16, options.writer_timeout
-        self._write_backoff, self._ownership_backoff = Backoff(*pauses, growth=2), Backoff(*pauses, growth=2)
+        self._write_backoff, self._ownership_backoff, self._start_backoff = (
+            Backoff(*pauses, growth=2) for _ in range(3)
+        )
         group.on_applied.append(self._applied)
         group.archiver = self
         self._tasks = [
             runtime.spawn(_repeat(self._cut_if_due, POLL_SECONDS), "cut the log for the archive"),
             runtime.spawn(_repeat(self._write_if_due, POLL_SECONDS), "write the archive"),
             runtime.spawn(_repeat(self._advance_ownership, POLL_SECONDS), "own the URL of the archive"),
+            runtime.spawn(_repeat(self._verify_after_start, POLL_SECONDS), "compare the log with the archive"),
             runtime.spawn(_repeat(self._watch, options.interval), "watch the archive"),
         ]
 
@@ -260,7 +263,7 @@ class Archiver:
             return
         state, options, now = _state(replica), self.options, self._runtime.monotonic()
         # Until the group has claimed its URL, a member without an archive reports entries as safe.
-        if state.is_fenced or state.branch is None:
+        if state.is_fenced or state.branch is None or len(state.cuts) >= MAX_CUTS:
             return
         last_cut, cut_at = state.last_cut, self._cut_at
         is_due = now >= cut_at + options.interval or replica.node.bytes_after(last_cut) >= options.object_bytes
@@ -292,8 +295,30 @@ class Archiver:
         elif not await self._attempt("own", self.ownership.advance(replica)):
             await asyncio.sleep(self._ownership_backoff.next())
 
+    async def _verify_after_start(self) -> None:
+        """Compare the archive with the log, once for each replica. Until then, nothing is written or safe here."""
+        if (replica := self._online_replica()) is None:
+            return
+        if replica.continues_archive or (branch := present_branch(replica)) is None:
+            self._set_problem("verify", None)
+            self._start_backoff.reset()
+        elif await self._attempt("verify", self._verify(replica, branch)):
+            self._group.confirm_archive(replica)
+        else:
+            await asyncio.sleep(self._start_backoff.next())
+
+    async def _verify(self, replica: Replica, branch: Branch) -> None:
+        await self.ownership.obey_fence(replica, branch)
+        await self.ownership.stop_if_diverged(replica, branch)
+
+    async def _watch_while_idle(self, replica: Replica, branch: Branch) -> None:
+        await self.ownership.obey_fence(replica, branch)
+        following = CutName(_state(replica).settled_cut, branch.incarnation)
+        if await self.ownership.archive_of(branch).bucket.exists(str(following)):  # cheaper than a listing
+            await self.ownership.stop_if_diverged(replica, branch)
+
     async def _watch(self) -> None:
-        """Look for the fence while no objects are written, and let the member that writes them look for holes."""
+        """Look for a successor or a copy while no objects are written. The member that writes looks for holes."""
         self._watches += 1
         replica = self._online_replica()
         if replica is None or (branch := self.ownership.writable_branch(replica)) is None:
@@ -302,7 +327,7 @@ class Archiver:
         else:
             await self._look_for_holes_if_due(replica, branch)
             if _position(replica) == self._watched_position:
-                await self._attempt("watch", self.ownership.obey_fence(replica, branch))
+                await self._attempt("watch", self._watch_while_idle(replica, branch))
             else:  # a writer has advanced the position, and has looked for the fence before that
                 self._set_problem("watch", None)
         self._watched_position = self._position_or_none()
@@ -349,7 +374,7 @@ class Archiver:
             self._written_index, self._cut_waits_since = state.position.index, monotonic()
             self._write_backoff.reset()
             self._set_problem("write", None)
-        if not state.cuts or branch is None:
+        if not state.cuts or branch is None or not replica.continues_archive:
             self._cut_waits_since = monotonic()
             return
         is_due = monotonic() - self._cut_waits_since >= self.options.writer_timeout * _own_rank(replica)
@@ -362,6 +387,10 @@ class Archiver:
         position = state.position
         is_chain_intact = position.url == branch.url and position.holes == state.holes
         is_stored = is_chain_intact and await bucket.exists(position.name)
+        if not is_stored:  # the retention of another history may have deleted the object, and the next cut with it
+            await self.ownership.stop_if_diverged(replica, branch)
+            await self.ownership.repair(replica, branch)
+        await self.ownership.record_cuts(replica, branch, state)
         if not self._may_write_from(replica, position):
             return
         if is_stored and _is_in_branch(position, branch) and has_log_after(replica, position.index):
@@ -369,7 +398,6 @@ class Archiver:
             await self._write_logs(replica, branch, position, entries, state.cuts)
             await self._renew_snapshot(replica, branch)
         else:
-            await self.ownership.repair(replica, branch)
             await self._start_chain(replica, branch, replace(position, holes=state.holes), state.cuts, is_stored)
 
     def _may_write_from(self, replica: Replica, position: Position) -> bool:
@@ -434,7 +462,7 @@ class Archiver:
                     continue
                 self.hurry(cut.index + 1)
                 raise
-            await self.ownership.obey_fence(replica, branch)  # after the object exists, and before it is reported
+            await self.ownership.check_before_report(replica, branch)
             size = position.log_bytes + sum(len(entry.payload) for entry in log.entries)
             position = replace(position, index=cut.index, time_ms=cut.time_ms, name=str(name), log_bytes=size)
             position = replace(position, url=branch.url)
@@ -473,6 +501,9 @@ class Archiver:
         for names in (first_logs, snapshots, later_logs):
             if names:
                 await archive.bucket.delete([str(name) for name in names])
+        for incarnation in dict.fromkeys(log.incarnation for log in logs):
+            cuts = filter(None, map(CutName.parse, await archive.bucket.names(f"{incarnation}/cuts")))
+            await archive.bucket.delete([str(cut) for cut in cuts if cut.after <= logs[-1].last])
         if logs and position.gaps:
             position = _position(replica)
             await _report_position(replica, _with_gaps_of(position, await archive.catalog(branch.incarnation)))

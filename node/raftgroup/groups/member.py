@@ -367,11 +367,20 @@ class GroupMember:
         """The index up to which the entries survive every takeover that is not forced.
 
         Only these may have effects outside of the group. They are committed and, if the group has an archive, archived.
-        It is 0 on a standby, in a copy for inspection, and in a demoted group.
+        It is 0 on a standby, in a copy for inspection, and in a demoted group. It is also 0 from the start of a member
+        until ``confirm_archive``, because the member may have started from a backup of its volume.
         """
-        if self.replica is None or (archive := self.replica.state.archive).demotion is not None or archive.is_copy:
+        replica = self.replica
+        if replica is None or (archive := replica.state.archive).demotion is not None or archive.is_copy:
             return 0
-        return self.applied_index if archive.branch is None and self.archiver is None else archive.position.index
+        if archive.branch is None and self.archiver is None:
+            return self.applied_index
+        return archive.position.index if replica.continues_archive else 0
+
+    def confirm_archive(self, replica: Replica) -> None:
+        """Note that the archiver has found no fence, and no entry in the archive that the log of ``replica`` lacks."""
+        replica.continues_archive = True
+        self._conditions.check()
 
     def _present_membership(self) -> Membership:
         if self._membership is None:

@@ -333,6 +333,10 @@ class RawNode:
         """Return the term of the entry at ``index``, or None if the log doesn't contain it."""
         return self._state.log.term_at(index)
 
+    def entry_at(self, index: int) -> Entry | None:
+        """Return the entry at ``index``, committed or not, or None if the log doesn't contain it."""
+        return self._state.log.entries(index, index)[0] if self.first_index <= index <= self.last_index else None
+
     @property
     def configuration(self) -> Configuration:
         """The active configuration, which may not be committed."""

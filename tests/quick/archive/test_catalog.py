@@ -6,7 +6,7 @@ from raftgroup.archive.bucket import ArchiveError
 from raftgroup.archive.catalog import DAY_MS, Catalog, Retention, lineage
 from raftgroup.archive.objects import LogName, SnapshotName
 from raftgroup.archive.writer import writer_rank
-from raftgroup.groups.state.archive_state import MAX_CUTS, ArchiveState, Branch, Cut, Position
+from raftgroup.groups.state.archive_state import ArchiveState, Branch, Cut, Position
 
 
 def catalog_of(snapshots, *logs):
@@ -78,11 +78,10 @@ def test_the_last_writer_continues_unless_it_leads():
     assert [writer_rank(name, "abc", "c", "c") for name in "abc"] == [0, 1, 2]
 
 
-def test_cuts_are_bounded_and_outdated_reports_have_no_effect():
+def test_outdated_cuts_and_reports_have_no_effect():
     archive = ArchiveState(branch=Branch("a", "", ""))
-    for index in range(1, MAX_CUTS + 10):
+    for index in range(1, 10):
         archive = archive.with_cut(Cut(index, 0, 0))
-    assert (len(archive.cuts), archive.last_cut) == (MAX_CUTS, MAX_CUTS + 9)
     archive = archive.with_position(Position(5))
     assert archive.cuts[0].index == 6
     assert archive.with_position(Position(9, url="memory://old")) == archive

@@ -58,3 +58,20 @@ async def test_files_in_subfolders_are_not_listed(tmp_path):
 def test_an_invalid_url_of_a_fence_does_not_end_the_node():
     with pytest.raises(ArchiveError, match="invalid URL"):
         ObjectStoreBucket("s3://backups/eth").at("s3://a\u2100b")
+
+
+@pytest.mark.parametrize(
+    ("url", "variables", "name"),
+    [
+        ("s3://a/b", {}, ""),
+        ("s3://a/b", {"AWS_ENDPOINT_URL": "https://s3.eu-west-1.amazonaws.com"}, ""),
+        ("s3://a/b", {"AWS_ENDPOINT_URL": "https://user:secret@Store.East:9000/"}, "store.east:9000"),
+        ("s3://a/b", {"AWS_ENDPOINT_URL": "http://10.0.0.1", "SAME_STORE_AS": "store.east:9000"}, "store.east:9000"),
+        ("s3://a/b", {"AWS_ENDPOINT_URL": "http://10.0.0.1", "SAME_STORE_AS": "s3.amazonaws.com"}, ""),
+        ("az://a/b", {"AZURE_STORAGE_ACCOUNT_NAME": "east", "AWS_ENDPOINT_URL": "http://10.0.0.1"}, "east"),
+    ],
+)
+async def test_the_name_of_a_store_tells_a_replica_from_the_original(url, variables, name, tmp_path):
+    for variable, value in variables.items():
+        (tmp_path / variable).write_text(value)
+    assert await ObjectStoreBucket(url, tmp_path).store() == name

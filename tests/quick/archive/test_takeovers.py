@@ -9,8 +9,7 @@ from raftgroup.archive.ownership import abandon
 from raftgroup.archive.target import Target
 from raftgroup.groups.administration import PromotionRefused
 from raftgroup.groups.lifecycle.recovery import RecoveryRefused
-from raftgroup.sessions.errors import RequestRejected
-from support.groups.sites import OTHER_KEY, eventually, on_sites
+from support.groups.sites import OTHER_KEY, assert_fenced, eventually, on_sites
 
 FENCE = "fences/000001"
 
@@ -31,13 +30,6 @@ async def refusal_of(site):
     await asyncio.sleep(4)
     assert site.group.replica is None
     return site.source.problem
-
-
-async def assert_fenced(site):
-    await eventually(lambda: site.archive.is_fenced)
-    assert site.group.safe_index == 0
-    with pytest.raises(RequestRejected, match="demoted"):
-        await site.add(1)
 
 
 @on_sites
@@ -205,6 +197,19 @@ async def test_a_takeover_from_a_copy_of_the_bucket_must_be_forced(sites):
     await (await sites.begin()).add_safely(1)
     sites.bucket_at("mirror").objects.update(sites.bucket_at("a").objects)
     assert "is a copy of memory://a" in str(await refusal_of(await sites.restore("mirror", "b")))
+
+
+@on_sites
+async def test_a_takeover_through_another_store_with_the_same_url_must_be_forced(sites):
+    sites.bucket_at("a").store_name = "store.east"
+    old = await sites.begin()
+    await old.add_safely(1)
+    sites.another_way_to("a", "replica").store_name = "store.west"
+    new = await sites.standby("replica", "b")
+    with pytest.raises(PromotionRefused, match=r"may be a replica.*store.west.*SAME_STORE_AS=store.east"):
+        await new.promote()
+    await old.add_safely(2)  # if both names reach one store, the refusal has not stopped the old group
+    assert "may be a replica" in (await new.promote(force=True)).takeover.forced
 
 
 @on_sites

@@ -15,6 +15,7 @@ class FaultyBucket:
     def __init__(self, random: Random | None = None, url: str = "memory://first") -> None:
         self.url = url
         self.places = {url: self}  # all buckets of the store
+        self.store_name = ""
         self.objects: dict[str, bytes] = {}
         self.failure_rate = 0.0  # of requests, and again of their answers
         self.longest_delay = 0.0  # seconds, in each direction
@@ -27,6 +28,9 @@ class FaultyBucket:
             self.places[url] = FaultyBucket(self._random, url)
             self.places[url].places = self.places
         return self.places[url]
+
+    async def store(self) -> str:
+        return self.store_name
 
     async def create(self, name: str, data: bytes) -> bool:
         await self._travel()

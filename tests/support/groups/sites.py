@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from random import Random
 from typing import Any
 
+import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from raftgroup.archive.objects import public_key_of
@@ -22,6 +23,7 @@ from raftgroup.groups.member import GroupMember
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.state.archive_state import ArchiveState, Origin, Promotion
 from raftgroup.raft import Member
+from raftgroup.sessions.errors import RequestRejected
 from raftgroup.state_machine import ApplyContext, RawEvent
 from raftgroup.storage import StoreOptions
 from support.faults.bucket import FaultyBucket
@@ -60,10 +62,12 @@ class Site:
         self.network = FaultyNetwork(sites.runtime, sites.runtime.random, Conditions(), lambda one, other: True)
         self._sites = sites
         self._size = size
+        self._disks: list[FaultyDisk] = []
 
-    async def open(self, source: ArchiveSource | None) -> None:
+    async def open(self, source: ArchiveSource | None, disk: FaultyDisk | None = None) -> None:
         runtime, name = self._sites.runtime, f"n{len(self.members)}"
-        parts = (FaultyDisk(runtime.random), "/data", self.network.attach(name, runtime), Ledger(1), bytes(16), name)
+        self._disks.append(disk or FaultyDisk(runtime.random))
+        parts = (self._disks[-1], "/data", self.network.attach(name, runtime), Ledger(1), bytes(16), name)
         options = OPTIONS._replace(initial_size=self._size)
         setup = GroupSetup(runtime, *parts, options, STORE, self._sites.failures.append, source=source)
         self.members.append(await GroupMember.open(setup))
@@ -142,6 +146,11 @@ class Site:
         await self.group.recover(Member(identity.name, identity.member_id), node.last_term, node.last_index, "", force)
         await self.online()
 
+    async def back_up_volumes(self) -> list[FaultyDisk]:
+        """Return snapshots of all volumes, taken at one moment when the group is idle."""
+        await asyncio.sleep(3)
+        return [disk.copy() for disk in self._disks]
+
     async def stop(self) -> None:
         for archiver in self.archivers:
             archiver.close()
@@ -168,6 +177,21 @@ class Sites:
         site.configure(host, key)
         return await site.online()
 
+    async def start_from(self, volumes: list[FaultyDisk], host: str = "a") -> Site:
+        """Start a group from a backup of its volumes, in a network of its own. Without ``host``, it has no archiver."""
+        site = Site(self, len(volumes))
+        for disk in volumes:
+            await site.open(None, disk.copy())
+        if host:
+            site.configure(host)
+        return await site.online()
+
+    def another_way_to(self, host: str, name: str) -> FaultyBucket:
+        """Let the host ``name`` have the URL and the objects of ``host``, but faults of its own."""
+        way, bucket = self.bucket_at(name), self.bucket_at(host)
+        way.url, way.objects, way.places = bucket.url, bucket.objects, bucket.places | {bucket.url: way}
+        return way
+
     async def standby(self, old: str, new: str, size: int = 1) -> Site:
         return await self.restore(old, new, size, target=None)
 
@@ -183,6 +207,14 @@ class Sites:
         if new:
             site.configure(new, key)
         return site
+
+
+async def assert_fenced(site: Site) -> None:
+    """Wait until a group has stopped because of what it has found in its archive."""
+    await eventually(lambda: site.archive.is_fenced)
+    assert site.group.safe_index == 0
+    with pytest.raises(RequestRejected, match="demoted"):
+        await site.add(1)
 
 
 async def eventually(condition: Callable[[], Any]) -> Any:

@@ -96,6 +96,7 @@ class Replica:
         self._soft_state = node.soft_state
         self.state = state
         self.phase = Phase.MEMBER
+        self.continues_archive = False  # see ``GroupMember.confirm_archive``
         self.statistics = Statistics(runtime.monotonic())
         self.on_applied: list[Callable[[Applied], None]] = []
         self.on_skipped: Callable[[Entry], None] = lambda _entry: None  # after an entry of Raft itself

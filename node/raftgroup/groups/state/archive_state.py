@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-MAX_CUTS = 1024
+MAX_CUTS = 1024  # while this many wait for the store, the group proposes no more, and its next object grows
 
 T = TypeVar("T")
 
@@ -43,6 +43,8 @@ class Branch(Struct, frozen=True):
     The entries up to the index ``shared`` are those of the incarnation ``parent``. After a recovery, they are at the
     same URL. After a restore, a promotion or a change of the URL, they are at ``parent_url``, signed with
     ``parent_key``. Only after a change of the URL (``has_moved``) does the log continue without an unused index.
+
+    ``store`` is the ``Bucket.store`` of the member that has opened the branch.
     """
 
     incarnation: str
@@ -54,6 +56,7 @@ class Branch(Struct, frozen=True):
     parent_url: str = ""
     parent_key: str = ""
     has_moved: bool = False
+    store: str = ""
 
 
 class Position(Struct, frozen=True, array_like=True):
@@ -75,7 +78,8 @@ class Position(Struct, frozen=True, array_like=True):
 class Demotion(Struct, frozen=True, array_like=True):
     """The group executes no commands since the entry at ``index``, when it had this hash.
 
-    ``fence`` describes the fence that the group has found. It is empty while only an administrator has demoted it.
+    ``fence`` describes what the group has found in its archive: the fence of a successor, or entries that its own log
+    lacks. It is empty while only an administrator has demoted the group.
     """
 
     index: int
@@ -168,10 +172,16 @@ class ArchiveState(Struct, frozen=True, array_like=True):
     holes: int = 0
     last_hole: str = ""
     forced: str = ""  # what the last takeover could not do
+    abandoned_cut: int = 0  # the last cut before the group has abandoned a URL
+
+    @property
+    def settled_cut(self) -> int:
+        """The index of the cut that ``cuts`` follow. The group writes no more objects that end at or before it."""
+        return max(self.position.index, self.abandoned_cut)
 
     @property
     def last_cut(self) -> int:
-        return self.cuts[-1].index if self.cuts else self.position.index
+        return self.cuts[-1].index if self.cuts else self.settled_cut
 
     @property
     def is_copy(self) -> bool:
@@ -182,8 +192,8 @@ class ArchiveState(Struct, frozen=True, array_like=True):
         return self.demotion is not None and bool(self.demotion.fence)
 
     def with_cut(self, cut: Cut) -> ArchiveState:
-        """Add a cut unless it is outdated. If there are too many, it replaces the last one, whose object grows."""
-        return self if cut.index <= self.last_cut else replace(self, cuts=(*self.cuts[: MAX_CUTS - 1], cut))
+        """Add a cut unless it is outdated."""
+        return self if cut.index <= self.last_cut else replace(self, cuts=(*self.cuts, cut))
 
     def with_position(self, position: Position) -> ArchiveState:
         """Advance the position. An outdated report, for example of a member that was suspended, has no effect."""
@@ -200,8 +210,10 @@ class ArchiveState(Struct, frozen=True, array_like=True):
                 return replace(self, next_branch=claimed) if url else replace(self, branch=claimed, cuts=())
             case Left(left, is_forced) if branch is not None and left == url and (following or is_forced):
                 following = following and replace(following, parent=branch.incarnation, shared=self.position.index)
-                position = Position() if is_forced else self.position
-                return replace(self, branch=following, next_branch=None, position=position)
+                left_it = replace(self, branch=following, next_branch=None)
+                if is_forced:
+                    return replace(left_it, position=Position(), cuts=(), abandoned_cut=self.last_cut)
+                return left_it
             case Opened(opened) if branch is not None and opened.url == url and opened.number > branch.number:
                 return replace(self, branch=opened)
             case Hole(description):
