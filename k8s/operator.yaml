@@ -13,7 +13,6 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: orderbook-operator-0.0.0
 automountServiceAccountToken: false
-
 ---
 # Source: orderbook-operator/templates/rbac.yaml
 # Permissions in all namespaces: watch groups and their objects, and update the status of groups. The name is fixed, so
@@ -206,7 +205,6 @@ roleRef:
   name: orderbook-operator-orderbook-system-nodes
 subjects:
 - {kind: ServiceAccount, name: orderbook-operator, namespace: orderbook-system}
-
 ---
 # Source: orderbook-operator/templates/rbac.yaml
 # The Lease that makes one replica the active one.
@@ -268,7 +266,6 @@ spec:
     app.kubernetes.io/component: operator
   ports:
   - {name: metrics, port: 9465, targetPort: metrics}
-
 ---
 # Source: orderbook-operator/templates/deployment.yaml
 apiVersion: apps/v1

@@ -133,6 +133,14 @@ class ByteStateMachine(Protocol):
         """
         return []
 
+    def restrictions_since(self, earlier: Self) -> Sequence[bytes]:
+        """Return the commands that a restore to the state ``earlier`` must not undo, each as a batch of one.
+
+        A group is often restored to the moment before an attack, and must still lock out the attacker. The commands
+        are applied for an administrator, directly after ``taken_over``.
+        """
+        return []
+
     def visible(self, events: Sequence[RawEvent], start: int, principal: str, role: int) -> Sequence[RawEvent | None]:
         """Return ``events[start:]`` as the requesting principal may see them, with None for hidden ones."""
         return [event if event[1] >= 0 else None for event in events[start:]]

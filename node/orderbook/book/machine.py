@@ -20,7 +20,7 @@ from dataclasses import replace
 from typing import Any
 
 from orderbook.book.messages.codec import encode_commands, holds_commands
-from orderbook.book.messages.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec
+from orderbook.book.messages.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec, Revoke, Suspend
 from orderbook.book.messages.constants import NEVER, VERSION
 from orderbook.book.messages.queries import OpenOrders, Statistics, Traders
 from orderbook.book.messages.raw_events import typed
@@ -143,6 +143,23 @@ class OrderBook:
         book = self._begin(context)
         book.take_over(counters, predecessors)
         return book.end()
+
+    def restrictions_since(self, earlier: OrderBook) -> list[bytes]:
+        return [encode_commands([command]) for command in self.lost_restrictions(earlier)]
+
+    def lost_restrictions(self, earlier: OrderBook) -> list[Revoke | Suspend]:
+        """Return the commands that give the book ``earlier`` the revocations, suspensions and freezes of this one.
+
+        They only add restrictions. A suspension or a freeze that has ended since ``earlier`` stays in force there.
+        """
+        book, old = self._book, earlier._book
+        revoked = [name for name, since in book.revocations.by_name.items() if since > old.revocations.valid_from(name)]
+        commands: list[Revoke | Suspend] = [Revoke(name) for name in sorted(revoked)]
+        for trader, suspension in sorted(book.suspensions.by_trader.items()):
+            adds_freeze = suspension.freeze_withdrawals and not old.suspensions.is_frozen(trader)
+            if adds_freeze or trader not in old.suspensions.by_trader:
+                commands.append(Suspend(trader, reason=suspension.reason, freeze_withdrawals=adds_freeze))
+        return commands
 
     def query(self, query: Any) -> Any:
         """Answer a query, such as ``TopOfBook`` or ``Orders``. Raises ValueError for anything else."""

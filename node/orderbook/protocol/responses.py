@@ -501,7 +501,7 @@ class Demotion(f.Document):
     index: f.Index
     state_hash: str
     token: str
-    fence: Annotated[str | None, Field(description="describes the fence of a successor, if the group has found one")]
+    fence: Annotated[str | None, Field(description="what the group has found in its archive, and what to do now")]
 
 
 class GroupDemotion(Demotion):

@@ -83,7 +83,9 @@ def _archive(before: MemberState, now: MemberState) -> Iterator[LogLine]:
         if now.demotion is None:
             yield LogLine(logging.INFO, "the group is no longer demoted", {})
         elif now.demotion.fence:
-            yield LogLine(logging.ERROR, "demoted: the archive has a fence", {"detail": now.demotion.fence})
+            yield LogLine(
+                logging.ERROR, "demoted: the archive has moved on", {"detail": now.demotion.fence}
+            )
         else:
             yield LogLine(logging.WARNING, "demoted by an administrator", {"demotion": now.demotion.token})
     if now.forced and now.forced != before.forced:

@@ -44,9 +44,9 @@ class Diverged(ArchiveError):
         url = archive.bucket.url
         super().__init__(
             Reason.FENCED,
-            f"the archive {url} has entries that the log of this group lacks (index {cut.index}, "
-            f"{time_text(cut.time_ms)}): the group runs on restored or copied volumes, or a copy of it does. Unless "
-            f"the other one is to continue, replace this group with a new one that is restored from {url}",
+            f"the archive {url} has entries that this group lacks (index {cut.index}, {time_text(cut.time_ms)}), so "
+            f"its volumes were restored or copied. If another group with these volumes still trades, delete this "
+            f"one. Otherwise replace it with a new group that is restored from {url}",
         )
 
 

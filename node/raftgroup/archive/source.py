@@ -264,8 +264,9 @@ class ArchiveSource:
 
     def _origin(self, newest: _Reader) -> Origin:
         state = _required_state(self._reader, None)
-        counters = (newest.replay.proven or state).machine.counters()
-        return Origin(state.index, state.now_ms, state.state_hash, bytes.fromhex(self.incarnation), counters=counters)
+        origin, last = (state.index, state.now_ms, state.state_hash), (newest.replay.proven or state).machine
+        restrictions = tuple(last.restrictions_since(state.machine))
+        return Origin(*origin, bytes.fromhex(self.incarnation), counters=last.counters(), restrictions=restrictions)
 
 
 def _required_state(reader: _Reader, promotion: Promotion | None) -> ReplicatedState:

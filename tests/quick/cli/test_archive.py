@@ -13,7 +13,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from typer.testing import CliRunner
 
-from orderbook.book import Deposit, Halt, Order, OrderBook, PlaceOrder, Side
+from orderbook.book import Deposit, Halt, Order, OrderBook, PlaceOrder, Revoke, Side, Suspend
 from orderbook.cli import application
 from orderbook.server.archiving import signing_key_of
 from orderbook.server.configuration import ArchiveSection, ConfigurationError, load
@@ -231,6 +231,20 @@ def test_a_restore_to_an_earlier_moment_lists_the_transfers_that_it_undoes(tmp_p
     assert [transfer["reference"] for transfer in restored["undone_transfers"]] == ["undone"]
     assert "undone transfers is incomplete" in restored["skipped"][0]
     assert " undone " in archive.run("restore", "--until", 10).stdout.splitlines()[-1]
+
+
+def test_a_restore_to_an_earlier_moment_lists_the_restrictions_that_it_keeps(tmp_path):
+    archive = Archive(tmp_path / "archive", accounts=True)
+    for commands in ([Suspend("early")], [Revoke("eve"), Suspend("bob", freeze_withdrawals=True), Suspend("carol")]):
+        archive.append(by_admin(EntryType.PLAIN_COMMANDS, OrderBook().encode(commands), len(commands)))
+        archive.cut()
+    assert archive.run("restore", "--until", 10).stdout.splitlines()[-4:] == [
+        "a takeover from this state keeps these later restrictions:",
+        "  eve: tokens revoked",
+        "  bob: suspended and frozen",
+        "  carol: suspended",
+    ]
+    assert json.loads(archive.run("restore", "--json").stdout)["kept_restrictions"] == []
 
 
 def test_verify_reads_every_snapshot(archive):

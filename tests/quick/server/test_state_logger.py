@@ -37,7 +37,7 @@ def logged(before: MemberState, **fields: Any) -> list[tuple[str, str]]:
         (MEMBER, {"leader": ""}, [("WARNING", "leader lost")]),
         (MEMBER, {"leader": "b"}, [("INFO", "leader changed")]),
         (MEMBER, {"demotion": Demotion(5, 1)}, [("WARNING", "demoted by an administrator")]),
-        (MEMBER, {"demotion": Demotion(5, 1, "a fence")}, [("ERROR", "demoted: the archive has a fence")]),
+        (MEMBER, {"demotion": Demotion(5, 1, "a fence")}, [("ERROR", "demoted: the archive has moved on")]),
         (MEMBER._replace(demotion=Demotion(5, 1)), {"demotion": None}, [("INFO", "the group is no longer demoted")]),
         (MEMBER, {"forced": "no fence"}, [("WARNING", "the last takeover was forced")]),
         (MEMBER, {"snapshot": 9}, [("INFO", "new snapshot")]),

@@ -11,6 +11,7 @@ from orderbook import AsyncClient
 from orderbook.addons.binance.errors import Code, translate
 from orderbook.client.errors import ApiRejected, RequestRejected
 from orderbook.server.metrics.archive import archive_metrics
+from raftgroup.archive.target import Target
 from raftgroup.sessions.state import Outcome
 from support.groups.members import PAIR
 from support.server.http_client import CheckedClient
@@ -57,6 +58,22 @@ async def test_a_demoted_group_executes_nothing_until_it_is_undemoted(sites: Sit
         await client.undemote()
         await client.place("bid", PAIR, 1, 5)
         assert len(await client.orders()) == 2
+
+
+async def test_a_restore_to_an_earlier_moment_keeps_later_restrictions_and_lifts_none(sites: Sites) -> None:
+    async with client_of(sites.first.http) as old:
+        await old.suspend("lifted", freeze_withdrawals=True)
+        await old.suspend("frozen later", reason="a review")
+        good = sites.first.group.applied_index
+        await old.reinstate("lifted")
+        await old.suspend("frozen later", freeze_withdrawals=True)
+        await old.suspend("new", reason="a theft")
+        await old.revoke("eve")
+    await sites.first.group.until_safe(sites.first.group.applied_index, 60)
+    book = (await sites.start("second", sites.first, Target(good))).group.machine
+    suspensions = {trader: each[:2] for trader, each in book._book.suspensions.by_trader.items()}
+    assert suspensions == {"lifted": ("", True), "frozen later": ("a review", True), "new": ("a theft", False)}
+    assert book.revocations.valid_from("eve") >= sites.first.group.machine.revocations.valid_from("eve") > 0
 
 
 async def test_a_planned_move_has_one_successor(sites: Sites) -> None:

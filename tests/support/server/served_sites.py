@@ -11,6 +11,7 @@ from orderbook.book import OrderBook
 from orderbook.server.api.application import client_application
 from raftgroup.archive.reader import Archive
 from raftgroup.archive.source import ArchiveSource, Destination, Start
+from raftgroup.archive.target import Target
 from raftgroup.archive.writer import ArchiveOptions, Archiver
 from raftgroup.groups.member import GroupMember
 from support.faults.bucket import FaultyBucket
@@ -39,20 +40,25 @@ class Sites:
         self._stack = stack
         self._store = FaultyBucket()
 
-    async def start(self, name: str, followed: Site | None = None) -> Site:
-        """Start a group, or a standby of ``followed``, and wait until it has an archive or a state."""
+    async def start(self, name: str, followed: Site | None = None, target: Target | None = None) -> Site:
+        """Start a group, and wait until it has an archive or a state.
+
+        With ``followed``, it is a standby of that site, or a restore of it to ``target``.
+        """
         members, bucket = Members(self._root), self._store.at(f"s3://{name}")
         members.options = members.options._replace(unarchived_entries=1000, unarchived_bytes=1 << 20)
         self._stack.push_async_callback(members.close)
         if followed is None:
             await members.begin(name)
         else:
-            archive, start = Archive(followed.bucket, [PUBLIC_KEY]), Start(Destination(bucket, PUBLIC_KEY), None)
+            archive, start = Archive(followed.bucket, [PUBLIC_KEY]), Start(Destination(bucket, PUBLIC_KEY), target)
             await members.open(name, 1, source=ArchiveSource(members.runtime, archive, OrderBook(), start))
         group = members.groups[name]
         archiver = Archiver(group, bucket, SIGNING_KEY, OPTIONS)
         self._stack.callback(archiver.close)
-        await until(lambda: group.standby_state or group.safe_index, f"the start of {name}")
+        await until(
+            lambda: group.safe_index or (group.standby_state and not target), f"the start of {name}"
+        )
         return Site(group, bucket, archiver, await self.serve(group, archiver))
 
     async def serve(self, group: GroupMember, archiver: Archiver | None) -> CheckedClient:

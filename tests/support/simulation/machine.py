@@ -100,6 +100,10 @@ class RecordingMachine(ByteStateMachine):
         events: list[RawEvent] = self.inner.taken_over(context, counters, predecessors)
         return events
 
+    def restrictions_since(self, earlier: RecordingMachine) -> list[bytes]:
+        commands: list[bytes] = self.inner.restrictions_since(earlier.inner)
+        return commands
+
     def query(self, query: Any) -> Any:
         if not isinstance(query, Observe):
             raise ValueError(f"unknown query {query!r}")

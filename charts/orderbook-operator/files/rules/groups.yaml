@@ -305,8 +305,8 @@ groups:
     expr: max by (namespace, group) (orderbook_archive_fenced) == 1
     labels: {severity: critical}
     annotations:
-      summary: A successor has fenced {{ $labels.namespace }}/{{ $labels.group }}.
-      description: The group rejects all commands. Its clients and its wallet must use the successor.
+      summary: The archive of {{ $labels.namespace }}/{{ $labels.group }} continues without this group.
+      description: The group rejects all commands. If a successor has taken over, use the successor. If the volumes were restored, restore a new group from the archive.
       runbook_url: docs/platform/runbooks.md#orderbookfenced
   - alert: OrderBookDemoted
     expr: max by (namespace, group) (orderbook_demoted) == 1 unless on (namespace, group) orderbook_archive_fenced == 1

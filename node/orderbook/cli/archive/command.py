@@ -16,7 +16,7 @@ from typing import Annotated, Any, NamedTuple, TypeVar
 import typer
 from msgspec.structs import asdict
 
-from orderbook.book import Assets, OrderBook, OrderCount, Pairs
+from orderbook.book import Assets, OrderBook, OrderCount, Pairs, Revoke
 from orderbook.cli.archive import control, records
 from orderbook.cli.archive import export as exporting
 from orderbook.cli.archive.keys import KEY_SOURCES, ensure_signing_key
@@ -171,6 +171,7 @@ def restore(
 ) -> None:
     """Compute the state at an index or a time, and list the transfers that it lacks.
 
+    It also lists the later revocations, suspensions and freezes, which a group that takes over from this state keeps.
     The archive is not changed. With --dir, orderbook local --dir DIR then runs a copy for inspection, which pays
     nothing out. To replace the archived group, use orderbook local --restore, or bootstrap.mode = restore.
 
@@ -188,6 +189,7 @@ def restore(
         can_have_transfers = state.machine.query(Assets()) is not None or not state.machine.query(Pairs())
         after = state.index if can_have_transfers else catalog.end
         undone, unread = await exporting.transfers_after(runtime, archive, catalog, after)
+        restrictions = await _later_restrictions(runtime, archive, catalog, state)
         if directory is not None:
             members = {f"node-{number}": f"{directory}/node-{number}/member" for number in range(1, nodes + 1)}
             with required(str(directory)):
@@ -200,6 +202,7 @@ def restore(
             "resting_orders": state.machine.query(OrderCount()),
             "skipped": [*_ignored(archive.ignored), *replay.skipped.values(), *unread],
             "undone_transfers": undone,
+            "kept_restrictions": restrictions,
         }
 
     restored = _read(_Location(url, public_key, unverified, credentials, incarnation), job, as_json)
@@ -207,6 +210,24 @@ def restore(
         typer.echo(json.dumps(restored))
     else:
         _print_restored(restored)
+
+
+async def _later_restrictions(
+    runtime: Runtime, archive: Archive, catalog: Catalog, state: ReplicatedState
+) -> list[Document]:
+    """Return what a takeover from ``state`` adds to it, from the newest state that can be replayed."""
+    if state.index == catalog.end:
+        return []
+    newest = Replay(runtime, archive, OrderBook())
+    await newest.advance(catalog)
+    last = newest.proven.machine if newest.proven is not None and newest.proven.index > state.index else state.machine
+    assert isinstance(last, OrderBook) and isinstance(state.machine, OrderBook)
+    return [
+        {"name": each.name, "restriction": "tokens revoked"}
+        if isinstance(each, Revoke)
+        else {"name": each.trader, "restriction": "suspended and frozen" if each.freeze_withdrawals else "suspended"}
+        for each in last.lost_restrictions(state.machine)
+    ]
 
 
 def export(
@@ -378,9 +399,14 @@ def _branch_text(branch: Document) -> str:
 
 def _print_restored(restored: Document) -> None:
     skipped, undone = restored.pop("skipped"), restored.pop("undone_transfers")
+    restrictions = restored.pop("kept_restrictions")
     show_values(restored | {"index": str(restored["index"])})
     for line in skipped:
         typer.echo(f"skipped: {printable(line)}")
+    if restrictions:
+        typer.echo("a takeover from this state keeps these later restrictions:")
+    for each in restrictions:
+        typer.echo(f"  {printable(each['name'])}: {each['restriction']}")
     if undone:
         typer.echo("a takeover from this state undoes these transfers, which must then be reconciled:")
         columns = ("index", "time", "reference", "type", "status", "trader", "asset", "amount", "is_credit")

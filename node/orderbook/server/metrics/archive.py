@@ -12,7 +12,7 @@ from raftgroup.lowlevel.member import GroupMember
 
 DEMOTED = Family.gauge("orderbook_demoted", "1 while the group is demoted and executes no commands.")
 FORCED = Family.gauge("orderbook_takeover_forced", "1 if the last recovery, restore or promotion was forced.")
-FENCED = Family.gauge("orderbook_archive_fenced", "1 if the group has found the fence of a successor.")
+FENCED = Family.gauge("orderbook_archive_fenced", "1 if the archive has a fence, or entries that the group lacks.")
 HOLES = Family.counter("orderbook_archive_holes", "Lost or damaged objects that made the group begin a new chain.")
 INDEX = Family.gauge("orderbook_archive_index", "Index up to which the archive is complete, except for gaps.")
 LAG_ENTRIES = Family.gauge("orderbook_archive_lag_entries", "Entries up to the last change that are not archived.")

@@ -127,6 +127,7 @@ class Origin(Struct, frozen=True, array_like=True):
     promotion: Promotion | None = None
     takeover: Takeover | None = None
     counters: tuple[int, ...] = ()  # of the state machine, at the end of the archive
+    restrictions: tuple[bytes, ...] = ()  # commands; see ``ByteStateMachine.restrictions_since``
 
     @property
     def rank(self) -> tuple[bool, int, bytes]:

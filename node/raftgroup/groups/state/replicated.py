@@ -396,6 +396,8 @@ class ReplicatedState:
         self.recovery_number = fields[0]
         counters = origin.counters if origin is not None else self.machine.counters()
         self._record(self.machine.taken_over(self._context, counters, predecessors))
+        for command in origin.restrictions if origin is not None else ():
+            self._record(self.machine.apply(self._context, command, 1))
         sessions = list(self.sessions.by_id.values())
         for session in sessions:
             self.sessions.remove(session)

@@ -94,7 +94,7 @@ async def abandon(call: Call[NoParameters, NoParameters, Abandonment]) -> Respon
     if branch.url != url:
         raise ArchiveError(Reason.FOREIGN, f"the archive of the group is at {branch.url}, not at {url}")
     if (demotion := replica.state.archive.demotion) is not None and demotion.fence:
-        raise ArchiveError(Reason.FENCED, f"{demotion.fence}; a group can't abandon the archive of its successor")
+        raise ArchiveError(Reason.FENCED, f"{demotion.fence}; a fenced group can't abandon its archive")
     if archiver is not None and archiver.bucket.url == url:
         raise ApiError(409, "archive_refused", f"first remove or change archive.url = {url!r} on all members")
     await ownership.abandon(replica, url, call.principal.name)
