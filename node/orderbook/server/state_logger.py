@@ -83,9 +83,7 @@ def _archive(before: MemberState, now: MemberState) -> Iterator[LogLine]:
         if now.demotion is None:
             yield LogLine(logging.INFO, "the group is no longer demoted", {})
         elif now.demotion.fence:
-            yield LogLine(
-                logging.ERROR, "demoted: the archive has moved on", {"detail": now.demotion.fence}
-            )
+            yield LogLine(logging.ERROR, "demoted: the archive has moved on", {"detail": now.demotion.fence})
         else:
             yield LogLine(logging.WARNING, "demoted by an administrator", {"demotion": now.demotion.token})
     if now.forced and now.forced != before.forced:

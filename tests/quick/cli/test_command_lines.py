@@ -10,6 +10,7 @@ import pytest
 
 from orderbook import book
 from orderbook.cli.match.files import INVALID, read_json_lines
+from orderbook.cli.match.matcher import InvalidLine
 from support.cli.run import run
 
 ASK = {"pair": "A/B", "side": "ask", "price": 9, "quantity": 4}
@@ -64,3 +65,16 @@ def test_a_file_with_an_unknown_key_is_refused_before_its_first_line(
     assert result.exit_code == 2
     assert 'line 2: unknown key "triger_price"; did you mean "trigger_price"?' in result.output
     assert not events.exists()
+
+
+def test_a_replay_with_a_command_that_is_too_large_is_refused_before_its_first_line(tmp_path: Path) -> None:
+    file, wide = tmp_path / "orders.jsonl", "\U0001f600" * 256
+    lines = [{"op": "place", **ASK}, {"op": "place", **ASK, "pair": wide, "trader": wide}]
+    file.write_text("".join(f"{json.dumps(line)}\n" for line in lines))
+    result = run("replay", file)
+    assert (result.exit_code, "line 2: a command can have at most" in result.output) == (2, True)
+
+
+def test_a_cancel_names_its_order_once() -> None:
+    with pytest.raises(InvalidLine, match='either "id" or "client_order_id"'):
+        list(read_json_lines([b'{"op":"cancel","id":1,"client_order_id":"x"}']))

@@ -56,9 +56,7 @@ class Sites:
         group = members.groups[name]
         archiver = Archiver(group, bucket, SIGNING_KEY, OPTIONS)
         self._stack.callback(archiver.close)
-        await until(
-            lambda: group.safe_index or (group.standby_state and not target), f"the start of {name}"
-        )
+        await until(lambda: group.safe_index or (group.standby_state and not target), f"the start of {name}")
         return Site(group, bucket, archiver, await self.serve(group, archiver))
 
     async def serve(self, group: GroupMember, archiver: Archiver | None) -> CheckedClient:

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Generic
 
 from orderbook.book.messages.commands import OrderTerms
 from orderbook.book.messages.enums import CancelReason, OrderStatus, OrderType, Side
 from orderbook.book.messages.field_types import Lots, MeanTicks, Number, QuoteUnits, ReceivedUnits, Ticks
 
 
-@dataclass(slots=True, repr=False)
-class OrderState(OrderTerms[Number]):
-    """An order with its ``OrderTerms``, and with the sums of its fills, as in ``Report``.
+@dataclass
+class _LeadingFields(Generic[Number]):
+    """The fields of ``OrderState`` that come before its terms, so that a table of orders begins with id and price."""
 
-    ``average_price`` is None before the first fill. It is a float in ticks if ``Number`` is int. ``arrival`` numbers
-    the orders as they enter the book; an order that loses its priority gets a new number. It is 0 in the history.
-    """
+    __slots__ = ()
 
     id: int
     pair: str
@@ -35,4 +34,14 @@ class OrderState(OrderTerms[Number]):
     trader: str
     linked_order_id: int | None
     client_list_id: str
+
+
+@dataclass(slots=True, repr=False)
+class OrderState(OrderTerms[Number], _LeadingFields[Number]):
+    """An order with its ``OrderTerms``, and with the sums of its fills, as in ``Report``.
+
+    ``average_price`` is None before the first fill. It is a float in ticks if ``Number`` is int. ``arrival`` numbers
+    the orders as they enter the book; an order that loses its priority gets a new number. It is 0 in the history.
+    """
+
     arrival: int = 0

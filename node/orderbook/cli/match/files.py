@@ -86,14 +86,15 @@ def read_commands(
     return read_json_lines(lines)
 
 
-def check_commands(file: Path, format: FileFormat) -> None:
+def check_commands(file: Path, format: FileFormat, prepare: Callable[[Iterator[Line]], Iterator[Any]] = iter) -> None:
     """Raise InvalidLine for the first invalid line of a file of JSON, so that the caller executes no part of it.
 
-    A pipe can be read only once. It is not checked here, and its invalid line ends the run when it is reached.
+    ``prepare`` is a further step of the caller that can raise InvalidLine. A pipe can be read only once. It is not
+    checked here, and its invalid line ends the run when it is reached.
     """
     if format is FileFormat.JSONL and file != STANDARD and file.is_file():
         with file.open("rb") as lines:
-            deque(read_json_lines(lines), maxlen=0)
+            deque(prepare(read_json_lines(lines)), maxlen=0)
 
 
 def describe(error: Exception, file: Path) -> str:
@@ -173,6 +174,8 @@ def _command(document: dict[str, Any]) -> Command:
     if op in ("cancel", "amend") and document.get("id") is None:
         name = document.pop("client_order_id", None)
         document["id"] = name if name is None or type(name) is str else INVALID
+    elif op == "cancel" and "client_order_id" in document:
+        raise ValueError('a cancel has either "id" or "client_order_id", not both')
     elif op == "oco" and "order" not in document:
         own = {key: document.pop(key) for key in _readers(_OPS[op]) if key in document}
         document = own | {"order": document}

@@ -116,7 +116,7 @@ def _run_or_exit(options: Options, addresses: list[str]) -> Checkpoint:
     """Run the replay. If it fails or is interrupted, print the reason and exit."""
     path = options.checkpoint
     try:
-        check_commands(options.file, options.format)
+        check_commands(options.file, options.format, lambda lines: divide(lines, (), BatchLimits(options.batch)))
         done = asyncio.run(_interruptible(options, addresses))
     except (InvalidLine, CheckpointError, ValueError, OSError) as error:
         typer.echo(f"Error: {describe(error, options.file)}", err=True)

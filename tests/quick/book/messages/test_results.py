@@ -1,5 +1,7 @@
 """The result of a command, and the state of an order in JSON."""
 
+from dataclasses import fields
+
 import msgspec
 import pytest
 
@@ -65,3 +67,7 @@ def test_the_state_of_an_order_is_decoded_from_its_json():
     del document["arrival"]
     decoded = msgspec.convert(document, OrderState[int], strict=False)
     assert (decoded.arrival, decoded.price, decoded.reason.code) == (0, None, state.reason.code)
+
+
+def test_a_table_of_orders_begins_with_what_identifies_an_order() -> None:
+    assert [field.name for field in fields(OrderState)][:5] == ["id", "pair", "side", "type", "price"]
