@@ -27,9 +27,7 @@ class ApplyContext:
     Several batches can share an entry. They have the same ``index`` and the same times.
     """
 
-    __slots__ = (
-        "elapsed_ms", "index", "issued", "machine_bytes", "machine_version", "now_ms", "principal", "role", "session",
-    )  # fmt: skip
+    __slots__ = ("elapsed_ms", "index", "machine_bytes", "machine_version", "now_ms", "principal", "role", "session")
 
     def __init__(self) -> None:
         self.index = 0  # of the log entry
@@ -37,7 +35,6 @@ class ApplyContext:
         self.elapsed_ms = 0  # time for which the group has run with a leader; use it for durations
         self.principal = ""  # the authenticated sender
         self.role = 0  # of the principal
-        self.issued = 0  # of the principal's credential, see ``Request``; for a machine that revokes credentials
         self.session = 0  # of the batch, or 0
         self.machine_version = 1  # the active version of the rules
         self.machine_bytes = 0  # limit on the memory for the machine's state, the same on every member
@@ -84,6 +81,13 @@ class ByteStateMachine(Protocol):
     def is_urgent(self, body: bytes, count: int) -> bool:
         """Report whether an overloaded member should reject this batch last."""
         return False
+
+    def valid_from(self, principal: str) -> int:
+        """Return the time in seconds since 1970 before which the credentials of a principal are revoked, or 0.
+
+        The group rejects every request with an older credential when it applies it, also those that change the group.
+        """
+        return 0
 
     def initial_commands(self) -> Sequence[bytes]:
         """Return commands, one per body, that each new leader proposes. Applying them again must change nothing."""

@@ -97,6 +97,10 @@ class OrderBook:
         """Return whether a batch only cancels orders. An overloaded member rejects it last."""
         return only_cancels(self._book.commands, body, count)
 
+    def valid_from(self, principal: str) -> int:
+        """Return the first ``iat`` with which a token of this name is not revoked."""
+        return self._book.revocations.valid_from(principal)
+
     def initial_commands(self) -> list[bytes]:
         commands: list[Command] = [EnableAccounts()] if self.accounts else []
         commands += [DefineAsset(asset, decimals, small_supply=True) for asset, decimals in self.assets.items()]
@@ -108,7 +112,7 @@ class OrderBook:
         return run_batch(
             self._book, body, count,
             context.index, context.now_ms, context.elapsed_ms,
-            context.principal, context.role, context.issued, context.session, context.machine_bytes,
+            context.principal, context.role, context.session, context.machine_bytes,
         )  # fmt: skip
 
     def tick(self, context: ApplyContext) -> Sequence[RawEvent]:

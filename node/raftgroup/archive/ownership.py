@@ -35,8 +35,8 @@ from raftgroup.groups.replica.replica import Replica
 from raftgroup.groups.state.archive_state import ArchiveState, Branch, Change, Claimed, Cut, Left, Opened, encode_record
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import EntryType, Request
-from raftgroup.sessions.errors import GroupError
-from raftgroup.sessions.state import Result
+from raftgroup.sessions.errors import GroupError, RequestRejected
+from raftgroup.sessions.state import Outcome, Result
 from raftgroup.storage import StorageError
 
 READ_SECONDS = 5.0
@@ -193,7 +193,7 @@ class Ownership:
         if self._unrecorded_cut > replica.state.archive.settled_cut:
             await self.stop_if_diverged(replica, branch)
 
-    async def undemote(self, replica: Replica, principal: str) -> None:
+    async def undemote(self, replica: Replica, principal: str, issued: int) -> None:
         """Let a demoted group execute commands again. Raises Fenced and Diverged while their causes last."""
         await _catch_up(replica)
         branch = replica.state.archive.branch
@@ -202,7 +202,7 @@ class Ownership:
             if (found := await read_fence(bucket, branch.number)) is not None:
                 raise Fenced(bucket, branch.number, found, "; delete it only if this successor has never started")
             await self._require_continuation(replica, branch)
-        await propose(replica, EntryType.UNDEMOTE, b"", principal)
+        await propose(replica, EntryType.UNDEMOTE, b"", principal, issued)
 
     async def fence_for_recovery(self, replica: Replica, successor: bytes, force: bool) -> str:
         """Fence the archive, and check that this member's log contains its last entry. Raises RecoveryRefused.
@@ -249,27 +249,32 @@ class Ownership:
             raise ArchiveError(Reason.UNAVAILABLE, f"can't read the data directory: {error}") from error
 
 
-async def abandon(replica: Replica, url: str, principal: str) -> None:
+async def abandon(replica: Replica, url: str, principal: str, issued: int = 0) -> None:
     """Leave the URL ``url`` without a fence, for a new URL or for none. Raises GroupError.
 
     A takeover from this URL would lack all later entries, and would not stop the group.
     """
-    await change(replica, Left(url, is_forced=True), principal)
+    await propose(replica, EntryType.ARCHIVE_CHANGED, encode_record(Left(url, is_forced=True)), principal, issued)
 
 
-async def change(replica: Replica, record: Change, principal: str = "") -> None:
-    await propose(replica, EntryType.ARCHIVE_CHANGED, encode_record(record), principal)
+async def change(replica: Replica, record: Change) -> None:
+    await propose(replica, EntryType.ARCHIVE_CHANGED, encode_record(record))
 
 
-async def propose(replica: Replica, kind: EntryType, body: bytes = b"", principal: str = "") -> int:
-    """Append an entry, and return its index when it is applied here. Raises GroupError."""
+async def propose(replica: Replica, kind: EntryType, body: bytes = b"", principal: str = "", issued: int = 0) -> int:
+    """Append an entry, and return its index when it is applied here. Raises GroupError.
+
+    ``issued`` is that of the principal's credential; see ``Request``.
+    """
     future: asyncio.Future[int | GroupError] = asyncio.get_running_loop().create_future()
 
     def done(result: Result | None, error: GroupError | None) -> None:
+        if result is not None and result.outcome is Outcome.REVOKED:
+            result, error = None, RequestRejected(result.outcome)
         if not future.done():
             future.set_result(result.log_index if result is not None else error or GroupError())
 
-    replica.submit(principal, Role.ADMIN, Request(kind, body), done)
+    replica.submit(principal, Role.ADMIN, Request(kind, body, issued=issued), done)
     answer = await future
     if isinstance(answer, GroupError):
         raise answer

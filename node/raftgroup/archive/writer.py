@@ -173,13 +173,13 @@ class Archiver:
             with suppress(GroupError, TimeoutError):
                 await self._wait_until_archived(replica, self._last_change(replica), timeout)
 
-    async def demote(self, principal: str, timeout: float = 10.0) -> Demotion:
+    async def demote(self, principal: str, timeout: float = 10.0, *, issued: int = 0) -> Demotion:
         """Freeze the group, and return its demotion when it is archived. It is safe to repeat.
 
         Raises GroupError. After OutcomeUnknown the group may be frozen, but a promotion could still lose entries.
         """
         replica = self._require_member()
-        await propose(replica, EntryType.DEMOTE, msgpack.packb(""), principal)
+        await propose(replica, EntryType.DEMOTE, msgpack.packb(""), principal, issued)
         if (demotion := _state(replica).demotion) is None:
             raise Unavailable("superseded")
         try:
@@ -189,9 +189,9 @@ class Archiver:
             raise OutcomeUnknown(f"the group is demoted, but not archived to its end: {why}") from error
         return demotion
 
-    async def undemote(self, principal: str) -> None:
+    async def undemote(self, principal: str, *, issued: int = 0) -> None:
         """Let a demoted group continue. Raises ArchiveError while it has a fence, and GroupError."""
-        await self.ownership.undemote(self._require_member(), principal)
+        await self.ownership.undemote(self._require_member(), principal, issued)
 
     async def check(self, contents: bool = True) -> str:
         """Look for a hole in the newest chain. If there is one, begin a new chain, and return a description.

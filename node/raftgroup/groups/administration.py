@@ -19,7 +19,8 @@ from raftgroup.groups.state.archive_state import Origin, Promotion
 from raftgroup.raft import Configuration, Member, MembershipRejected, NotLeader, RaftRole, RawNode
 from raftgroup.raft.errors import TransferRejected
 from raftgroup.raft.progress import ProgressState, ProgressStatus
-from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, Unavailable
+from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
+from raftgroup.sessions.state import Outcome
 from raftgroup.storage import Health
 
 UNASSIGNED = "unassigned"  # the phase of a node without a group
@@ -209,15 +210,21 @@ async def change_members(
     timeout: float = 10.0,
     *,
     principal: str = "",
+    issued: int = 0,
 ) -> int:
     """Change the members of the group, and return the index of the new configuration when it is committed.
 
     ``expected_index`` is the ``configuration_index`` on which the caller based the change. New members must be
     unassigned nodes that are connected to the leader. A wrong id would otherwise block the group if its vote is needed.
-    ``principal`` is the caller's name for the audit trail.
+    ``principal`` is the caller's name for the audit trail, and ``issued`` that of its credential (see ``Request``).
 
-    Raises NotLeading, UnknownMember, Unavailable, OutcomeUnknown and MembershipRejected.
+    Raises NotLeading, UnknownMember, Unavailable, OutcomeUnknown, RequestRejected and MembershipRejected.
     """
+    if issued and _serving(group).leads:
+        # A configuration takes effect when it is appended, so it can't be rejected when it is applied.
+        await group.catch_up(timeout)
+        if issued < group.machine.valid_from(principal):
+            raise RequestRejected(Outcome.REVOKED)
     replica = _serving(group)
     node = replica.node
     if replica.leads:

@@ -466,7 +466,7 @@ class GroupMember:
             return QueryResult(state.machine.query(query), state.index)
         replica = self._member()
         if consistency is Consistency.STRONG:
-            await self._strong_read(replica, timeout)
+            await self.catch_up(timeout)
         elif replica.state.index < min_index:
             try:
                 await self._conditions.until(
@@ -493,7 +493,9 @@ class GroupMember:
         if self.replica is not None:
             await self.replica.between_entries()
 
-    async def _strong_read(self, replica: Replica, timeout: float) -> None:
+    async def catch_up(self, timeout: float) -> None:
+        """Wait until this member has applied all entries that are committed now. Raises Unavailable."""
+        replica = self._member()
         future: asyncio.Future[GroupError | None] = asyncio.get_running_loop().create_future()
 
         def done(error: GroupError | None) -> None:

@@ -34,7 +34,7 @@ from raftgroup.sessions.state import Outcome
 from raftgroup.tracing import Context
 
 _RETRIED = (Outcome.SEQUENCE_GAP, Outcome.SESSION_UNKNOWN)
-_NUMBER_NOT_USED = (Outcome.NOT_OWNER, Outcome.NOT_PERMITTED, Outcome.MALFORMED, Outcome.DEMOTED)
+_NUMBER_NOT_USED = (Outcome.NOT_OWNER, Outcome.NOT_PERMITTED, Outcome.MALFORMED, Outcome.DEMOTED, Outcome.REVOKED)
 
 Answered = Callable[[Any, GroupError | None], None]
 

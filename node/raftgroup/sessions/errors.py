@@ -17,7 +17,10 @@ from typing import Any
 
 from raftgroup.sessions.state import Outcome
 
-_DEMOTED = "not executed: this group is demoted; use its successor"
+_MESSAGES = {
+    Outcome.DEMOTED: "not executed: this group is demoted; use its successor",
+    Outcome.REVOKED: "not executed: the token was revoked",
+}
 
 
 class GroupError(Exception):
@@ -28,7 +31,7 @@ class RequestRejected(GroupError):
     """The group rejected the request with ``outcome``, and didn't execute it."""
 
     def __init__(self, outcome: Outcome, detail: int = 0) -> None:
-        name = _DEMOTED if outcome is Outcome.DEMOTED else outcome.name.lower()
+        name = _MESSAGES.get(outcome, outcome.name.lower())
         super().__init__(f"{name}({detail})" if detail else name)
         self.outcome = outcome
         self.detail = detail

@@ -64,6 +64,7 @@ class Outcome(IntEnum):
     TOO_MANY_OF_PRINCIPAL = 10  # detail: the limit for one principal
     CLOCKS_UNKNOWN = 11  # the leader doesn't know the clocks of enough voters
     DEMOTED = 12  # another group has taken over, or is about to
+    REVOKED = 13  # the credential of the principal was revoked
 
 
 class Result(Struct, gc=False):

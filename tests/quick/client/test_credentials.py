@@ -13,7 +13,7 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from orderbook import AsyncClient, CommandRejected, NotAuthorized
+from orderbook import AsyncClient, CommandRejected, NotAuthorized, RequestRejected
 from orderbook.client.credentials import ClientCredentials
 from orderbook.protocol.market_data import SubscriptionRejected
 from orderbook.protocol.tokens import TokenKeys
@@ -154,7 +154,7 @@ async def test_a_revocation_ends_the_streams_and_requests_of_a_name(guarded: Gua
         guarded.access.valid_from = lambda name: 0  # like a node that has not applied the revocation
         async with AsyncClient(guarded.url, from_a_fast_clock, timeout=SECONDS) as late:
             for key in (None, "over HTTP"):
-                with pytest.raises(CommandRejected, match="token revoked"):
+                with pytest.raises(RequestRejected, match="the token was revoked"):
                     await late.place("bid", PAIR, 1, 5, key=key)
 
 

@@ -20,7 +20,7 @@ NOW = 1_000_000
 NEED_LARGE_BOOKS = {  # see the tests below
     f"rejected {reason}" for reason in ("level_full", "too_many_pairs", "too_many_assets", "too_many_mailboxes")
 }
-RESTRICTIONS = {"tokens_revoked", "rejected token_revoked", "rejected withdrawals_frozen"}
+RESTRICTIONS = {"tokens_revoked", "rejected withdrawals_frozen"}
 LISTINGS = {"pair_delisted", "pair_revised"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
 }
@@ -139,7 +139,7 @@ def test_the_open_requests_of_a_trader_are_bounded() -> None:
     assert (seen["rejected too_many_withdrawals"], seen["transfer_repeated"]) == (3, 100)
 
 
-def test_freezes_and_revocations_reject_the_same_commands() -> None:
+def test_freezes_and_revocations_have_the_same_effects() -> None:
     comparison = Comparison()
     request = book.RequestWithdrawal("held", NOW, "bob", "ETH", 1)
     move = book.Move("move", NOW, (book.Movement("bob", "eve", "ETH", 1),), "why")
@@ -148,12 +148,11 @@ def test_freezes_and_revocations_reject_the_same_commands() -> None:
     )
     comparison.batch([book.Suspend("bob", freeze_withdrawals=True), book.Revoke("old")])
     context = comparison.context
-    context.issued = 1
-    for context.principal, context.role in (("old", Role.ADMIN), ("wallet", Role.SERVICE), ("root", Role.ADMIN)):
+    for context.principal, context.role in (("wallet", Role.SERVICE), ("root", Role.ADMIN)):
         comparison.restore()
         comparison.batch([request, replace(request, reference="new"), move])
     comparison.compare_queries(["old"])
-    assert [comparison.seen[name] for name in sorted(RESTRICTIONS)] == [3, 3, 1]
+    assert [comparison.seen[name] for name in sorted(RESTRICTIONS)] == [3, 1]
 
 
 def test_a_full_share_keeps_references_until_log_time_has_passed_them() -> None:

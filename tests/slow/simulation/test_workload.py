@@ -36,7 +36,6 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.REFERENCES_FULL,
     RejectReason.HAS_FILLS,
     RejectReason.WITHDRAWALS_FROZEN,
-    RejectReason.TOKEN_REVOKED,
     RejectReason.ACCOUNT_NOT_EMPTY,
     RejectReason.NAME_COLLIDES,
 }

@@ -161,7 +161,7 @@ class Comparison:
         )
         _same("limits", engine.query(book.Limits(trader))._asdict(), expected)
         _same("suspension", engine.query(book.FindSuspension(trader)), state.suspended.get(trader))
-        _same("revocation", engine.revocations.valid_from(trader), state.valid_from.get(trader, 0))
+        _same("revocation", engine.valid_from(trader), state.valid_from.get(trader, 0))
         balances = [
             (asset, decimals, state.free(trader, asset), state.held(trader, asset))
             for asset, decimals in sorted(state.decimals.items())

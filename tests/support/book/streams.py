@@ -146,7 +146,6 @@ class Stream:
             for batch in range(self._pick(1, 1, 1, 2)):
                 context.role = self._random.choices(list(_ROLE_WEIGHTS), list(_ROLE_WEIGHTS.values()))[0]
                 context.principal = "root" if context.role is Role.ADMIN else self._pick(*TRADERS)
-                context.issued = 1 if context.index % 50 == 0 else 0  # an old token
                 self.comparison.batch([self.command() for _ in range(self._pick(1, 2, 4, 8))], joined=batch > 0)
 
     def _take_over(self) -> None:

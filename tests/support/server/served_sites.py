@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from orderbook.book import OrderBook
 from orderbook.server.api.application import client_application
+from orderbook.server.api.http.access import Access
 from raftgroup.archive.reader import Archive
 from raftgroup.archive.source import ArchiveSource, Destination, Start
 from raftgroup.archive.target import Target
@@ -59,9 +60,9 @@ class Sites:
         await until(lambda: group.safe_index or (group.standby_state and not target), f"the start of {name}")
         return Site(group, bucket, archiver, await self.serve(group, archiver))
 
-    async def serve(self, group: GroupMember, archiver: Archiver | None) -> CheckedClient:
+    async def serve(self, group: GroupMember, archiver: Archiver | None, access: Access | None = None) -> CheckedClient:
         """Serve a member as a node with this archiver would."""
-        http = await CheckedClient.open(client_application(group.setup.runtime, group, archiver=archiver))
+        http = await CheckedClient.open(client_application(group.setup.runtime, group, access=access, archiver=archiver))
         self._stack.push_async_callback(http.close)
         return http
 

@@ -176,7 +176,7 @@ def _rejection(reason: str, message: str) -> SpotError:
         return SpotError(Code.CANCEL_REJECTED, RESTRICTED)
     if reason in ("rate_limited", "too_many_client_order_ids"):
         return SpotError(Code.TOO_MANY_ORDERS, message, 429, retry_ms=RETRY_MS)
-    if reason in ("pair_busy", "cancels_pending", "token_revoked"):
+    if reason in ("pair_busy", "cancels_pending"):
         return unavailable(reason)
     detail = {"detail": message} if reason == "trader_suspended" else None  # has the administrator's reason
     return SpotError(Code.ORDER_REJECTED, _REJECTIONS.get(reason, message), data=detail)

@@ -61,16 +61,12 @@ _PAIR_FIELDS: Final = {
 def run_batch(
     book: Book, body: bytes, count: i64,
     index: i64, now_ms: i64, elapsed_ms: i64,
-    principal: str, role: i64, issued: i64, session: i64, capacity: i64,
+    principal: str, role: i64, session: i64, capacity: i64,
 ) -> Sequence[tuple[Any, ...]]:  # fmt: skip
-    """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes.
-
-    A node that lags can accept a revoked token. Its commands are rejected here, where the log gives the order.
-    """
-    is_revoked = issued != 0 and issued < book.revocations.valid_from(principal)
+    """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes."""
     book.begin(index, now_ms, elapsed_ms, capacity)
     book.renew_budgets()
-    book.act_for(principal, c.TRADER if is_revoked else role, session)  # a rejection must not count for another trader
+    book.act_for(principal, role, session)
     _do_due_work(book, count)
     batch = book.batch
     if book.busy and batch.is_first_in_entry:
@@ -85,7 +81,7 @@ def run_batch(
         command.advance()
         book.events.offset = offset
         operation = command.field(at.OPERATION)
-        reason: i64 = c.TOKEN_REVOKED if is_revoked else _run(book, operation, command)
+        reason = _run(book, operation, command)
         if reason != c.OK:
             _reject(book, operation, command, reason)
     count_matches(book, is_busy=batch.matches_left == 0)

@@ -140,7 +140,7 @@ def _enforce_revocations(group: GroupMember, access: TokenAccess, sockets: Clien
     checked = 0
 
     def valid_from(name: str) -> int:
-        return cast("OrderBook", group.machine).revocations.valid_from(name)
+        return group.machine.valid_from(name)
 
     def check(_applied: object = None) -> None:
         nonlocal checked

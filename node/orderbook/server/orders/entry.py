@@ -139,7 +139,7 @@ class OrderEntry:
             replica.submit(
                 connection.principal,
                 connection.role,
-                _request_of(frame),
+                _request_of(frame, self._issued),
                 partial(self.reply_without_events, frame.request),
             )
         elif replica.state.machine.holds(frame.body, frame.commands):
@@ -219,9 +219,9 @@ class _SubmittedBatch(Struct, gc=False):
             entry.send(entry.encoding.answer(self.number, result.log_index, result.ordinal + result.start, events))
 
 
-def _request_of(frame: Open | KeepAlive | Close) -> Request:
+def _request_of(frame: Open | KeepAlive | Close, issued: int) -> Request:
     if isinstance(frame, Open):
-        return Request(EntryType.OPEN_SESSION, msgpack.packb([frame.timeout_ms, frame.cancel_on_close]))
+        return Request(EntryType.OPEN_SESSION, msgpack.packb([frame.timeout_ms, frame.cancel_on_close]), issued=issued)
     if isinstance(frame, KeepAlive):
-        return Request(EntryType.KEEP_ALIVE, session=frame.session, acked=frame.acked)
-    return Request(EntryType.CLOSE_SESSION, session=frame.session)
+        return Request(EntryType.KEEP_ALIVE, session=frame.session, acked=frame.acked, issued=issued)
+    return Request(EntryType.CLOSE_SESSION, session=frame.session, issued=issued)

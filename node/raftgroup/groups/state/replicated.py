@@ -201,8 +201,11 @@ class ReplicatedState:
         return self._entry
 
     def execute(self) -> Iterator[Result]:
-        """Execute the requests of all proposals of the entry. Yield the result of each."""
-        context, entry = self._context, self._entry
+        """Execute the requests of all proposals of the entry. Yield the result of each.
+
+        A member that lags can accept a revoked credential. Its requests are rejected here, where the log has the order.
+        """
+        context, entry, valid_from = self._context, self._entry, self.machine.valid_from
         for proposal in entry.proposals:
             context.principal = proposal.principal
             context.role = role = proposal.role
@@ -210,8 +213,10 @@ class ReplicatedState:
                 entry.senders = senders = entry.senders or []
                 senders.append((self._event_count, proposal.principal, role))
             for request in proposal.requests:
-                context.session, context.issued = request.session, request.issued
-                if role in READ_ONLY or (request.type in _FOR_ADMINS and role != Role.ADMIN):
+                context.session = request.session
+                if request.issued and request.issued < valid_from(proposal.principal):
+                    yield self._result(Outcome.REVOKED)
+                elif role in READ_ONLY or (request.type in _FOR_ADMINS and role != Role.ADMIN):
                     yield self._result(Outcome.NOT_PERMITTED)
                 elif self.archive.demotion is not None and request.type in _FROZEN:
                     yield self._result(Outcome.DEMOTED)

@@ -43,15 +43,12 @@ def test_a_freeze_stops_new_payouts_but_not_those_that_a_wallet_has_decided():
     assert is_payable(*market.machine.query(book.Withdrawals()), 99)
 
 
-def test_no_command_of_a_revoked_token_is_executed_after_the_revocation():
+def test_a_revocation_covers_a_fast_clock_and_survives_a_takeover():
     market = RestartingMarket()
-    market.context.now_ms, market.context.issued = 1_000_999, 1000 + LEEWAY_SECONDS
+    market.context.now_ms = 1_000_999
     assert market.do(book.Revoke("root")) == ["tokens_revoked root 1011000"]
     market.take_over()
-    assert reasons(market, book.Halt(), book.CancelAll("bob")) == ["token_revoked"] * 2
-    assert {event.trader for event in market.events} == {"root"}
-    market.context.issued += 1
-    assert reasons(market, book.Halt()) == []
+    assert (market.machine.valid_from("root"), market.machine.valid_from("bob")) == (1000 + LEEWAY_SECONDS + 1, 0)
 
 
 def test_the_oldest_of_too_many_revocations_applies_to_all_names():

@@ -11,6 +11,8 @@ from raftgroup.groups.state.settings import ALLOWED, Settings, encode_changes
 from raftgroup.roles import Role
 from raftgroup.sessions.envelope import (
     EntryType,
+    Proposal,
+    Request,
     UnknownFormat,
 )
 from raftgroup.sessions.state import KeptResult, Outcome, Result, Session, Sessions
@@ -118,6 +120,21 @@ def test_an_admin_changes_settings_through_the_log(state, log):
 def test_all_requests_of_a_reader_are_rejected(log, role):
     log.role = role
     assert {log.write(type).outcome for type in EntryType} == {Outcome.NOT_PERMITTED}
+
+
+@pytest.mark.parametrize("type", EntryType)
+def test_no_request_of_a_revoked_credential_is_executed(state, log, type):
+    state.machine.valid_from = {"eve": 100}.get
+
+    def outcome(issued):
+        _, [result] = log.joined(Proposal([Request(type, msgpack.packb(""), issued=issued)], "eve", Role.ADMIN))
+        return result.outcome
+
+    log.tick()
+    before = state.state_hash
+    assert outcome(99) is Outcome.REVOKED
+    assert state.state_hash == before
+    assert Outcome.REVOKED not in (outcome(100), outcome(0))
 
 
 def test_a_session_belongs_to_one_role_of_its_principal(log):

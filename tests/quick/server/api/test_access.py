@@ -7,6 +7,7 @@ import json
 import time
 from collections.abc import AsyncIterator
 from contextlib import ExitStack
+from pathlib import Path
 from typing import cast
 from unittest.mock import Mock
 
@@ -28,7 +29,9 @@ from raftgroup.runtime import Runtime
 from support.groups.members import PAIR, Members
 from support.groups.virtual_runtime import VirtualRuntime
 from support.server.http_client import CheckedClient, closed
+from support.server.served_sites import running_sites
 from support.server.tokens import Minter
+from support.server.trio import identities
 from support.waiting import until
 
 MINTER = Minter()
@@ -228,6 +231,30 @@ async def test_a_body_that_arrives_after_a_revocation_is_rejected(api: tuple[Cli
     headers = MINTER.header("admin", "thief") | {"Content-Type": "application/json"}
     reply = await http.call("PUT", "/v1/configuration", expect=401, data=body(), headers=headers)
     assert reply.error["reason"] == "token_revoked"
+
+
+async def test_a_revoked_admin_changes_nothing_through_a_node_that_lags(tmp_path: Path) -> None:
+    eve, olga, access = MINTER.header("admin", "eve"), MINTER.header("admin", "olga"), MINTER.access()
+    async with running_sites(tmp_path) as sites:
+        group, bucket, archiver, _ = sites.first
+        http, without_archiver = await sites.serve(group, archiver, access), await sites.serve(group, None, access)
+        await http.call("POST", "/v1/revoke", {"name": "eve"}, headers=olga)
+        access.valid_from = lambda name: 0  # like a node that has not applied the revocation
+
+        async def is_rejected(client: CheckedClient, method: str, path: str, body: object = None) -> bool:
+            reply = await client.call(method, f"/v1/{path}", body, expect=401, headers=eve)
+            return bool(reply.error["reason"] == "token_revoked")
+
+        status = (await http.call("GET", "/v1/group", headers=olga)).document
+        members = {"voters": identities(status), "expected_configuration_index": status["configuration"]["index"]}
+        assert await is_rejected(http, "PUT", "members", members)
+        assert await is_rejected(http, "PUT", "configuration", {"settings": {"max_sessions": 1}})
+        assert await is_rejected(http, "POST", "halt", {})
+        assert await is_rejected(http, "POST", "log_time")
+        assert await is_rejected(http, "POST", "group/demotion")
+        assert await is_rejected(without_archiver, "POST", "group/archive/abandon", {"url": bucket.url})
+        await http.call("POST", "/v1/group/demotion", headers=olga)
+        assert await is_rejected(http, "DELETE", "group/demotion")
 
 
 @pytest.mark.parametrize("path", ["orders", "fills"])

@@ -33,13 +33,10 @@ class Model:
         if is_first:
             matching.continue_busy_pairs(state)
         state.matches = self._matches
-        is_revoked = 0 < context.issued < state.valid_from.get(state.principal, 0)
-        state.role = "trader" if is_revoked else state.role
         for state.offset, (name, fields) in enumerate(commands):
             mailboxes.post(state)
             state.busy = list(filter(state.is_busy, state.busy))
             try:
-                require(not is_revoked, "token_revoked")
                 require(name in COMMANDS, "malformed")
                 is_wallet = state.role == "wallet" and name in transfers.COMMANDS
                 require(name in OF_TRADERS or state.role == "admin" or is_wallet, "not_permitted")

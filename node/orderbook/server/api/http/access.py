@@ -25,14 +25,13 @@ from aiohttp import hdrs, web
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from orderbook.protocol.tokens import KeyLimits, Refusal, TokenKeys, TokenRefused, holder_of_unsigned
-from orderbook.server.api.http.errors import ApiError
+from orderbook.server.api.http.errors import REALM, ApiError, unauthorized
 from raftgroup.lowlevel.network import mark_authenticated
 from raftgroup.roles import Role
 
 BEARER_SUBPROTOCOL = "bearer."
 LOCAL_NAME = "localhost"
 ANONYMOUS = "anonymous"
-_REALM = 'Bearer realm="orderbook"'
 _SUBPROTOCOLS = {SUBPROTOCOL, MSGPACK_SUBPROTOCOL, JSON_SUBPROTOCOL}
 _MAX_CACHED_TOKENS = 1024
 _SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
@@ -155,7 +154,7 @@ class OpenAccess:
         try:
             return Grant(*holder_of_unsigned(token))
         except TokenRefused as refusal:
-            raise _unauthorized(refusal.reason, str(refusal)) from refusal
+            raise unauthorized(refusal.reason, str(refusal)) from refusal
 
     def revocation_reason(self, grant: Grant) -> str:
         return ""
@@ -210,7 +209,7 @@ class TokenAccess:
             grant = self._verify(token)
         except TokenRefused as refusal:
             self.refused[refusal.reason] += 1
-            raise _unauthorized(refusal.reason, str(refusal)) from refusal
+            raise unauthorized(refusal.reason, str(refusal)) from refusal
         mark_authenticated(request, grant.name)
         return grant
 
@@ -224,7 +223,7 @@ class TokenAccess:
         return ""
 
     def forbidden(self, message: str) -> ApiError:
-        challenge = {"WWW-Authenticate": f'{_REALM}, error="insufficient_scope"'}
+        challenge = {"WWW-Authenticate": f'{REALM}, error="insufficient_scope"'}
         return ApiError(403, "forbidden", message, challenge, reason="not_permitted")
 
     def _verify(self, token: str | None) -> Grant:
@@ -266,11 +265,3 @@ def _token_of(request: web.Request) -> str | None:
     if scheme.lower() != "bearer" or not token.strip():
         raise TokenRefused(Refusal.MALFORMED, "expected the header Authorization: Bearer <token>")
     return token.strip()
-
-
-def _unauthorized(reason: Refusal, message: str) -> ApiError:
-    """Return a 401 response. As RFC 6750 demands, its challenge has no error code if the request had no token."""
-    quoted = message.replace('"', "'").encode("ascii", "replace").decode()
-    invalid = f'{_REALM}, error="invalid_token", error_description="{quoted}"'
-    challenge = _REALM if reason is Refusal.MISSING else invalid
-    return ApiError(401, "unauthorized", message, {"WWW-Authenticate": challenge}, reason=reason.value)

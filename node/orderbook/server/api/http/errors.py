@@ -32,6 +32,7 @@ from aiohttp import web
 from pydantic import ValidationError
 
 from orderbook.protocol.patterns import message_of
+from orderbook.protocol.tokens import Refusal
 from raftgroup.lowlevel.archive import ArchiveError, Reason
 from raftgroup.lowlevel.client import NotBootstrapped, Outcome, OutcomeUnknown, RequestRejected, Unavailable
 from raftgroup.lowlevel.member import (
@@ -47,6 +48,7 @@ from raftgroup.lowlevel.network import JsonResponse
 from raftgroup.raft import MembershipReason, MembershipRejected, TransferRejected
 
 RETRY_AFTER = {"Retry-After": "1"}
+REALM = 'Bearer realm="orderbook"'
 MAX_PROBLEMS = 10
 _MAX_DESCRIBED = 1000  # pydantic describes all problems or none, and takes several microseconds for each
 
@@ -97,6 +99,14 @@ def invalid(problems: Iterable[tuple[str, str]]) -> ApiError:
     found = [{"field": field, "message": message} for field, message in problems][:MAX_PROBLEMS]
     message = "; ".join(f"{problem['field']}: {problem['message']}" for problem in found)
     return ApiError(400, "invalid_request", message, problems=found)
+
+
+def unauthorized(reason: Refusal, message: str) -> ApiError:
+    """Return a 401 response. As RFC 6750 demands, its challenge has no error code if the request had no token."""
+    quoted = message.replace('"', "'").encode("ascii", "replace").decode()
+    invalid = f'{REALM}, error="invalid_token", error_description="{quoted}"'
+    challenge = REALM if reason is Refusal.MISSING else invalid
+    return ApiError(401, "unauthorized", message, {"WWW-Authenticate": challenge}, reason=reason.value)
 
 
 def invalid_by(location: str, error: ValidationError) -> ApiError:
@@ -172,6 +182,8 @@ def _rejected(error: RequestRejected) -> ApiError:
         return ApiError(422, "key_reused", message, reason=reason)
     if error.outcome is Outcome.DEMOTED:
         return ApiError(409, "demoted", str(error), reason=reason)
+    if error.outcome is Outcome.REVOKED:
+        return unauthorized(Refusal.REVOKED, str(error))
     if error.outcome is Outcome.NOT_PERMITTED:
         return ApiError(403, "forbidden", "the client's role does not permit this", reason=reason)
     return ApiError(422, "rejected", str(error), reason=reason)

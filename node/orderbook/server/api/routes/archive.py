@@ -65,7 +65,7 @@ async def promote(call: Call[NoParameters, NoParameters, PromotionRequest]) -> R
 @route("POST /v1/group/demotion", ADMINS, responses.Demotion, errors=(409, 504))
 async def demote(call: Call[NoParameters, NoParameters, None]) -> Response:
     """Freeze the group, archive it to its end, and return the token for a promotion."""
-    return _indexed(_demotion(await _archiver(call).demote(call.principal.name)))
+    return _indexed(_demotion(await _archiver(call).demote(call.principal.name, issued=call.principal.issued)))
 
 
 @route("DELETE /v1/group/demotion", ADMINS, responses.ChangeResponse, errors=(409, 504))
@@ -73,9 +73,9 @@ async def undemote(call: Call[NoParameters, NoParameters, None]) -> Response:
     """Let a demoted group execute commands again, unless its archive has a fence."""
     replica = await _caught_up(call)
     if replica.state.archive.branch is None:  # an abandoned archive has no fence to obey
-        await ownership.propose(replica, EntryType.UNDEMOTE, b"", call.principal.name)
+        await ownership.propose(replica, EntryType.UNDEMOTE, b"", call.principal.name, call.principal.issued)
     else:
-        await _archiver(call).undemote(call.principal.name)
+        await _archiver(call).undemote(call.principal.name, issued=call.principal.issued)
     return _indexed({"index": replica.state.index})
 
 
@@ -97,7 +97,7 @@ async def abandon(call: Call[NoParameters, NoParameters, Abandonment]) -> Respon
         raise ArchiveError(Reason.FENCED, f"{demotion.fence}; a fenced group can't abandon its archive")
     if archiver is not None and archiver.bucket.url == url:
         raise ApiError(409, "archive_refused", f"first remove or change archive.url = {url!r} on all members")
-    await ownership.abandon(replica, url, call.principal.name)
+    await ownership.abandon(replica, url, call.principal.name, call.principal.issued)
     return _indexed({"index": replica.state.index})
 
 

@@ -103,8 +103,9 @@ async def change_members(call: Call[NoParameters, NoParameters, Membership]) -> 
     """Change the voters and learners of the group."""
     wanted = call.body
     voters, learners = _members(wanted.voters), _members(wanted.learners)
+    by = call.principal
     index = await administration.change_members(
-        call.group, voters, learners, wanted.expected_configuration_index, principal=call.principal.name
+        call.group, voters, learners, wanted.expected_configuration_index, principal=by.name, issued=by.issued
     )
     return Response({"configuration_index": index}, headers={INDEX_HEADER: str(index)})
 
