@@ -66,8 +66,18 @@ class OrderBook:
 
     @property
     def revocations(self) -> Revocations:
-        """The revoked tokens. Nodes read them for each request, which a query would slow down."""
+        """The revoked tokens."""
         return self._book.revocations
+
+    @property
+    def access_version(self) -> tuple[int, int]:
+        """A value that changes whenever ``valid_from`` or ``is_closed`` may have another result."""
+        return self._book.revocations.checksum, self._book.closed_accounts
+
+    def is_closed(self, name: str) -> bool:
+        """Return whether the account of a name was closed. Nodes ask for each request; a query would be slower."""
+        trader = self._book.traders.get(name)
+        return trader is not None and trader.is_closed
 
     @property
     def changed_mailboxes(self) -> set[Key]:

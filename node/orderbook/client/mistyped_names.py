@@ -7,7 +7,7 @@ from contextlib import suppress
 from difflib import get_close_matches
 from typing import Any
 
-from orderbook.book import HasAccount, Traders
+from orderbook.book import HasAccount, IsClosed, Traders
 from orderbook.book.messages.queries import MAX_PAGE
 from orderbook.client.errors import NotAuthorized
 
@@ -20,6 +20,8 @@ async def describe_missing_account(query: Callable[[Any], Awaitable[Any]], trade
     """
     if await query(HasAccount(trader)) is not False:
         return None
+    if await query(IsClosed(trader)):
+        return f"The account of {trader} is closed."
     names: dict[str, str] = {}
     with suppress(NotAuthorized):  # a wallet may not list traders
         for prefix in dict.fromkeys((trader[:4], trader[:2], trader[:1], trader[:1].swapcase())):

@@ -114,6 +114,7 @@ class Trader:
 
     trader: str
     has_account: bool
+    is_closed: bool
     open_orders: int
     suspension: Suspension | None
     balances: dict[str, Balance[Decimal]]

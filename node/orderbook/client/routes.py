@@ -69,6 +69,8 @@ def request_of_query(query: Any) -> tuple[Request, Callable[[Document], Any]]:
             return get("/v1/balances"), _account
         case book.HasAccount():
             return get("/v1/account"), lambda answer: answer["has_account"]
+        case book.IsClosed():
+            return get("/v1/account"), lambda answer: answer["is_closed"]
         case book.Traders():
             suspended = "true" if query.suspended else None
             return get("/v1/traders", suspended=suspended, asset=query.asset, **_paging(query)), _traders

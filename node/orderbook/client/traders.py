@@ -34,11 +34,14 @@ class AsyncTraders(BaseClient):
     """Changes need the role admin, and lists admin or auditor."""
 
     async def open_account(self, trader: str) -> bool:
-        """Give a trader an empty account. Return False if it had one. A deposit or a move opens one too."""
+        """Give a trader an empty account. Return False if it had one. A deposit or a move opens one too.
+
+        Raises CommandRejected with the reason "account_closed" for the name of a closed account.
+        """
         return await self._change_account(OpenAccount(trader))
 
     async def close_account(self, trader: str) -> bool:
-        """Remove an account, for example one with a mistyped name. Return False if there was none.
+        """Close an account, and end all access of its trader for ever. Return False if there was none.
 
         Raises CommandRejected with the reason "account_not_empty" while it has a balance or an open order.
         """

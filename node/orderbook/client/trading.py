@@ -343,7 +343,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         """Answer a query of ``orderbook.book`` in ticks, lots and units.
 
         These are possible: TopOfBook, Fills, FindOrder, Orders, FinishedOrders, Pairs, Assets, Balances, HasAccount,
-        Traders, OpenOrders.
+        IsClosed, Traders, OpenOrders.
         """
         return (await self._ask(query, consistency))[0]
 

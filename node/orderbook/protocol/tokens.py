@@ -64,6 +64,7 @@ class Refusal(StrEnum):
     BAD_SIGNATURE = "token_signature"
     EXPIRED = "token_expired"
     REVOKED = "token_revoked"
+    ACCOUNT_CLOSED = "account_closed"  # no later token of this trader is valid either
     NOT_YET_VALID = "token_not_yet_valid"
     WRONG_AUDIENCE = "token_audience"
     WRONG_CLAIMS = "token_claims"  # a claim is missing or invalid

@@ -158,6 +158,32 @@ async def test_a_revocation_ends_the_streams_and_requests_of_a_name(guarded: Gua
                     await late.place("bid", PAIR, 1, 5, key=key)
 
 
+@pytest.mark.parametrize("guarded", [{"accounts": True}], indirect=True)
+async def test_closing_an_account_ends_the_access_of_its_trader_with_any_token(guarded: Guarded) -> None:
+    async with AsyncExitStack() as stack:
+        root, old, renewing, staff = [
+            await stack.enter_async_context(AsyncClient(guarded.url, token, timeout=SECONDS))
+            for token in (
+                MINTER.token("admin", "root"),
+                MINTER.token("trader", "bob"),
+                lambda: MINTER.token("trader", "bob"),  # like a gateway
+                MINTER.token("auditor", "bob"),
+            )
+        ]
+        await root.open_account("bob")
+        fills = await old.fills()
+        await root.close_account("bob")
+        with pytest.raises(SubscriptionRejected, match="the account of bob is closed"):
+            await fills.next(SECONDS)
+        for call in (old.orders(), renewing.orders(), renewing.cancel_all()):
+            with pytest.raises(NotAuthorized, match="the account of bob is closed") as raised:
+                await call
+            assert raised.value.status == 403
+        assert [row.is_closed for row in await staff.traders("bob")] == [True]
+        with pytest.raises(CommandRejected, match="The account of bob is closed"):
+            await root.request_withdrawal("bob", 1, "USDC")
+
+
 async def test_an_issuer_replaces_its_cached_token_after_a_revocation(guarded: Guarded) -> None:
     ahead = [0.0]
     guarded.access._now = lambda: time.time() + ahead[0]

@@ -155,6 +155,19 @@ def test_freezes_and_revocations_have_the_same_effects() -> None:
     assert [comparison.seen[name] for name in sorted(RESTRICTIONS)] == [3, 1]
 
 
+def test_a_closed_name_is_treated_in_the_same_way() -> None:
+    comparison = Comparison()
+    comparison.context.session = 1
+    attach, bid = book.Attach("DESK", True, 1, trader="bob"), book.Order(1, "ETH/USDC", book.Side.BID, 1, 1, "bob")
+    opening, closing = book.OpenAccount("bob"), book.CloseAccount("bob")
+    comparison.batch([book.EnableAccounts(), book.DefinePair(book.PairSpec("ETH/USDC")), opening, attach, closing])
+    comparison.restore()
+    comparison.batch([book.Deposit("late", NOW, "bob", "USDC", 10**9), book.PlaceOrder(bid), attach, opening, closing])
+    comparison.restore()
+    comparison.compare_queries(["bob"])
+    assert (comparison.seen["rejected account_closed"], comparison.seen["mailbox_dropped"]) == (3, 1)
+
+
 def test_a_full_share_keeps_references_until_log_time_has_passed_them() -> None:
     comparison = Comparison()
     comparison.batch([book.EnableAccounts(), book.DefineAsset("ETH")])

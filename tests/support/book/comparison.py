@@ -175,8 +175,8 @@ class Comparison:
     def _compare_lists(self, engine: OrderBook) -> None:
         state = self.model.state
         names = sorted(state.traders())
-        traders = [(name, name in state.accounts, len(state.orders_of(name))) for name in names]
-        _same("traders", [row[:3] for row in all_rows(engine, book.Traders(limit=3))], traders)
+        traders = [(name, name in state.accounts, name in state.closed, len(state.orders_of(name))) for name in names]
+        _same("traders", [row[:4] for row in all_rows(engine, book.Traders(limit=3))], traders)
         discounts = {row.trader: row.discount for row in all_rows(engine, book.Traders()) if any(row.discount)}
         _same("discounts", discounts, state.discounts)
         suspended = all_rows(engine, book.Traders(suspended=True))

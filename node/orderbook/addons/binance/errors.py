@@ -152,6 +152,8 @@ def translate(error: GroupError) -> SpotError:
         return unavailable("demoted")
     if isinstance(error, ApiRejected) and error.reason == "token_revoked":  # the gateway's next tokens are valid
         return unavailable(error.reason)
+    if isinstance(error, ApiRejected) and error.reason == "account_closed":
+        return SpotError(Code.KEY_REJECTED, "the account is closed", 401)
     if isinstance(error, CommandRejected):
         return _rejection(error.reason, f"rejected: {error}")
     if isinstance(error, ApiRejected) and error.status == 422:

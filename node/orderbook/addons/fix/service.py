@@ -39,7 +39,8 @@ LOGGED_REFUSALS = 20  # between two reloads of the keys; further ones are only c
 # A counter that appears with the value 1 shows no increase, so these begin at 0.
 _ALWAYS = "disconnected key_removed key_expired number_too_low no_answer session_lost rejected_by_group internal_error"
 REFUSALS = f"""handshake logon_timeout invalid_logon unknown_comp_id address_not_allowed too_many_guesses wrong_password
-    already_connected mailbox_in_use mailbox_differs reset_required wrong_number too_many_mailboxes {_ALWAYS}""".split()
+    already_connected mailbox_in_use mailbox_differs reset_required wrong_number too_many_mailboxes account_closed
+    {_ALWAYS}""".split()
 DISCONNECTS = f"""logout heartbeat_timeout invalid_message gap_not_filled not_reading no_feed too_many_requests
     pair_lost {_ALWAYS}""".split()
 logger = logging.getLogger("orderbook.gateway")

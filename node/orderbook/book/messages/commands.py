@@ -508,7 +508,7 @@ class OpenAccount(Command):
 
 @command(c.CLOSE_ACCOUNT, ADMINS, "POST /v1/accounts/close")
 class CloseAccount(Command):
-    """Close an account that has no balance and no open order. The limits and the suspension of its trader stay."""
+    """Close an account that has no balance and no open order. Its name can never trade or be opened again."""
 
     trader: Name
 

@@ -251,6 +251,7 @@ class RejectReason(CodedEnum):
     HAS_FILLS = "has_fills", c.HAS_FILLS
     ACCOUNT_NOT_EMPTY = "account_not_empty", c.ACCOUNT_NOT_EMPTY
     WITHDRAWALS_FROZEN = "withdrawals_frozen", c.WITHDRAWALS_FROZEN
+    ACCOUNT_CLOSED = "account_closed", c.ACCOUNT_IS_CLOSED
     PAIR_DELISTED = "pair_delisted", c.PAIR_IS_DELISTED
     PAIR_IN_USE = "pair_in_use", c.PAIR_IN_USE
     WRONG_REVISION = "wrong_revision", c.WRONG_REVISION

@@ -62,6 +62,7 @@ _RULES = {
     RejectReason.UNKNOWN_REFERENCE: "nothing is held for it; the request was never made, was lost in a takeover, or "
     "was decided and then forgotten",
     RejectReason.WITHDRAWALS_FROZEN: "an administrator has suspended the trader, and frozen its withdrawals",
+    RejectReason.ACCOUNT_CLOSED: "the name of a closed account is never used again; choose another one",
     RejectReason.REFERENCES_FULL: "all kept references are of open requests or of the future; safe to retry",
     RejectReason.AWAITS_RESUME: "the group was recovered, restored or promoted, and an administrator has not resumed "
     "it yet; see the runbook OrderBookAwaitsResume",

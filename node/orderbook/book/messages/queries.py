@@ -100,6 +100,12 @@ class HasAccount(NamedTuple):
     trader: str
 
 
+class IsClosed(NamedTuple):
+    """Get whether the account of a name was closed, or None if the book has no accounts."""
+
+    trader: str
+
+
 class Withdrawals(NamedTuple):
     """Get the open requests of one or all traders as a list of WithdrawalView, oldest first.
 
@@ -317,6 +323,7 @@ class TraderView(NamedTuple):
 
     trader: str
     has_account: bool
+    is_closed: bool
     open_orders: int
     suspension: Suspension | None
     balances: list[BalanceView]

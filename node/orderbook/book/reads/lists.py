@@ -61,8 +61,9 @@ def _traders(book: Book, names: Any, query: Traders, limit: int) -> Page:
         steps, last = steps + 1, trader.name
         if query.asset is None or (wanted is not None and any(trader.balance(wanted.index))):
             steps += int(trader.count_assets())
-            state = (trader.has_account, trader.open_orders, book.suspensions.by_trader.get(trader.name))
-            rows.append(TraderView(trader.name, *state, balances_of(trader, assets), discount_of(trader)))
+            state = (trader.has_account, trader.is_closed, trader.open_orders)
+            suspension = book.suspensions.by_trader.get(trader.name)
+            rows.append(TraderView(trader.name, *state, suspension, balances_of(trader, assets), discount_of(trader)))
     return Page(rows, None)
 
 

@@ -44,6 +44,7 @@ from orderbook.book.messages.queries import (
     FindTransfer,
     FinishedOrders,
     HasAccount,
+    IsClosed,
     KeptFills,
     Limits,
     LimitsView,
@@ -97,7 +98,7 @@ def answer(book: Book, query: Any) -> Any:
         if isinstance(order, LiveOrder) and not _is_current(book, order):
             return order.number if isinstance(query.id, str) else None
         return state_of(order) if isinstance(order, LiveOrder) else order
-    if isinstance(query, Assets | Balances | HasAccount | BrokenInvariants):
+    if isinstance(query, Assets | Balances | HasAccount | IsClosed | BrokenInvariants):
         return _about_accounts(book, query)
     if isinstance(query, Withdrawals):
         return _withdrawals(book, query)
@@ -148,13 +149,15 @@ def _count_orders(book: Book) -> int:
     return len(book.orders) - sum(pair.stops.count for pair in book.pairs.values())
 
 
-def _about_accounts(book: Book, query: Assets | Balances | HasAccount | BrokenInvariants) -> Any:
+def _about_accounts(book: Book, query: Assets | Balances | HasAccount | IsClosed | BrokenInvariants) -> Any:
     if isinstance(query, BrokenInvariants):
         return broken_invariants(book)
     if not book.has_accounts:
         return None
     if isinstance(query, HasAccount):
         return query.trader == c.FEE_ACCOUNT or book.trader_named(query.trader).has_account
+    if isinstance(query, IsClosed):
+        return book.trader_named(query.trader).is_closed
     assets = list(book.ledger.assets.values())
     if isinstance(query, Assets):
         return [AssetView(asset.name, asset.decimals, asset.supply) for asset in assets]

@@ -34,7 +34,7 @@ def open_account(book: Book, trader: TraderState) -> None:
 
 
 def _extend_account(book: Book, trader: TraderState, asset: i64) -> None:
-    if not trader.has_account:
+    if not trader.has_account and not trader.is_closed:
         open_account(book, trader)
     while trader.count_assets() <= asset:
         trader.balances = append(append(append(trader.balances, 0), 0), 0)

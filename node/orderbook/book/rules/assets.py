@@ -8,9 +8,11 @@ from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.names import collision, is_asset_name
 from orderbook.book.rules.accounts import open_account
+from orderbook.book.rules.deliveries import drop_mailboxes
 from orderbook.book.state.book import Book
 from orderbook.book.state.command_reader import NO, YES, CommandReader
 from orderbook.book.state.ledger import Asset
+from orderbook.book.state.orders import TraderState
 from orderbook.book.state.pairs import Pair
 
 
@@ -80,19 +82,33 @@ def open_or_close_account(book: Book, command: CommandReader, opens: bool) -> i6
     name = command.name(at.ACCOUNT_TRADER)
     if name is None or not name.is_valid_trader:
         return c.INVALID_TRADER
-    trader = book.trader_of(name)
-    is_new = trader.has_account != opens
-    if is_new and opens:
+    return _open(book, book.trader_of(name)) if opens else _close(book, book.trader_of(name))
+
+
+def _open(book: Book, trader: TraderState) -> i64:
+    if trader.is_closed:
+        return c.ACCOUNT_IS_CLOSED
+    is_new = not trader.has_account
+    if is_new:
         if book.size >= book.capacity:
             return c.BOOK_FULL
         open_account(book, trader)
-    elif is_new:
-        if trader.count_assets() or trader.open_orders:
-            return book.explain(c.ACCOUNT_NOT_EMPTY, "first cancel its orders, and move or withdraw its balances")
-        trader.has_account = False
+    book.events.write(c.ACCOUNT_OPENED, trader.name, is_new)
+    return c.OK
+
+
+def _close(book: Book, trader: TraderState) -> i64:
+    if trader.name == c.FEE_ACCOUNT:
+        return book.explain(c.INVALID_TRADER, "the account for fees cannot be closed")
+    is_new = trader.has_account
+    if is_new and (trader.count_assets() or trader.open_orders):
+        return book.explain(c.ACCOUNT_NOT_EMPTY, "first cancel its orders, and move or withdraw its balances")
+    book.events.write(c.ACCOUNT_CLOSED, trader.name, is_new)
+    if is_new:
+        trader.has_account, trader.is_closed = False, True
+        book.closed_accounts += 1
         book.touch(trader)
-        book.forget_idle(trader)
-    book.events.write(c.ACCOUNT_OPENED if opens else c.ACCOUNT_CLOSED, trader.name, is_new)
+        drop_mailboxes(book, trader.name)
     return c.OK
 
 

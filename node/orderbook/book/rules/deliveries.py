@@ -53,6 +53,8 @@ def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: s
         return c.MALFORMED
     if session is None:
         return book.explain(c.NOT_PERMITTED, "only a session can own a mailbox")
+    if book.trader_named(trader).is_closed:
+        return c.ACCOUNT_IS_CLOSED
     if known is None and (len(table.by_key) >= c.MAX_MAILBOXES or len(table.of_trader(trader)) >= c.MAILBOXES_OF_ONE):
         return c.TOO_MANY_MAILBOXES
     mailbox = known or Mailbox(trader, name, with_reports == YES, book.recovery())
@@ -122,10 +124,22 @@ def _drop(book: Book, command: CommandReader, mailbox: Mailbox | None) -> int:
         return c.UNKNOWN_MAILBOX
     if mailbox.owner:
         return c.MAILBOX_IN_USE
+    _remove(book, mailbox)
+    return c.OK
+
+
+def drop_mailboxes(book: Book, trader: str) -> None:
+    """Remove all mailboxes of a trader, including those that have an owner."""
+    if book.events.copies:
+        _post(book)
+    for mailbox in list(book.mailboxes.of_trader(trader)):
+        _remove(book, mailbox)
+
+
+def _remove(book: Book, mailbox: Mailbox) -> None:
     book.mailboxes.remove(mailbox)
     book.note_mailboxes(mailbox.trader)
     book.events.write(c.MAILBOX_DROPPED, mailbox.trader, mailbox.name)
-    return c.OK
 
 
 def post_rest(book: Book) -> None:

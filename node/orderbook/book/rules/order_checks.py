@@ -100,6 +100,8 @@ def _check_halts(book: Book, order: LiveOrder) -> i64:
         return c.PAIR_IS_DELISTED if order.side.pair.is_delisted else c.PAIR_IS_HALTED
     if order.trader.is_suspended:
         return book.explain(c.TRADER_SUSPENDED, book.suspensions.reason_of(order.trader.name))
+    if order.trader.is_closed:
+        return c.ACCOUNT_IS_CLOSED
     return c.OK
 
 

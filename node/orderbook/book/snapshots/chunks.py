@@ -13,7 +13,7 @@ f    the index of a pair, and its fills, oldest first: log index, ordinal, event
 u    busy pairs, in turn: pair, id of the unfinished order, lowest and highest price that triggered stops
 q    the index of a pair, and the fills that triggered its stops: trade id, price
 t    traders, by name: name, has account, max open orders, rate commands, rate window, window end, window count,
-     max stops, is suspended, deadline
+     max stops, is suspended, is closed, deadline
 s    suspensions: trader, reason, whether withdrawals are frozen, since
 v    revocations, oldest first: name, first valid time of issue
 g    discounts: trader, maker, taker
@@ -352,7 +352,7 @@ def _check_pair(pair: Pair) -> None:
 def _trader_rows(traders: list[TraderState]) -> Iterator[tuple[Any, ...]]:
     for trader in traders:
         limits = [trader.max_open_orders, trader.rate_commands, trader.rate_window_ms]
-        controls = (trader.max_stops, trader.is_suspended, trader.deadline)
+        controls = (trader.max_stops, trader.is_suspended, trader.is_closed, trader.deadline)
         yield (trader.name, trader.has_account, *limits, trader.window_end, trader.window_count, *controls)
 
 
@@ -367,7 +367,8 @@ def _load_trader(book: Book, row: Any) -> TraderState:
     trader.rate_window_ms = rate_window_ms
     trader.window_end = window_end
     trader.window_count = window_count
-    trader.max_stops, trader.is_suspended, deadline = controls
+    trader.max_stops, trader.is_suspended, trader.is_closed, deadline = controls
+    book.closed_accounts += int(trader.is_closed)
     book.timers.set(trader, deadline)
     book.touch(trader)
     book.directory.catch_up(1)

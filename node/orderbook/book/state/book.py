@@ -68,11 +68,11 @@ class Book:
     """The state of the engine. ``__init__`` lists its parts by meaning."""
 
     __slots__ = (
-        "arrivals", "awaits_resume", "batch", "busy", "capacity", "commands", "defaults", "directory", "dirty",
-        "elapsed", "events", "expiries", "fee_account", "has_accounts", "has_mailboxes", "is_halted", "kept", "ledger",
-        "mailboxes", "next_id", "now", "orders", "orders_hash", "pairs", "pairs_by_index", "pending", "rate_windows",
-        "rejected", "reserved", "revocations", "sessions", "size", "suspensions", "timers", "trade_floor", "traders",
-        "traders_hash", "unfinished",
+        "arrivals", "awaits_resume", "batch", "busy", "capacity", "closed_accounts", "commands", "defaults",
+        "directory", "dirty", "elapsed", "events", "expiries", "fee_account", "has_accounts", "has_mailboxes",
+        "is_halted", "kept", "ledger", "mailboxes", "next_id", "now", "orders", "orders_hash", "pairs",
+        "pairs_by_index", "pending", "rate_windows", "rejected", "reserved", "revocations", "sessions", "size",
+        "suspensions", "timers", "trade_floor", "traders", "traders_hash", "unfinished",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -108,6 +108,7 @@ class Book:
         self.size: i64 = 0  # approximate memory of orders, price levels, traders and accounts, in bytes
         self.directory: Final = Directory()
         self.has_mailboxes = False  # their code is not compiled, so a book without any does not call it
+        self.closed_accounts: i64 = 0
         self.orders_hash: i64 = 0
         self.traders_hash: i64 = 0
         self.dirty: list[TraderState] = []  # changed since ``traders_hash`` was updated

@@ -80,9 +80,12 @@ class MailboxTable:
             self._by_owner.setdefault(mailbox.owner, []).append(mailbox)
 
     def remove(self, mailbox: Mailbox) -> None:
-        """Remove a mailbox that has no owner."""
         del self.by_key[mailbox.trader, mailbox.name]
-        self.changed.discard((mailbox.trader, mailbox.name))
+        if mailbox.owner:
+            self._by_owner[mailbox.owner].remove(mailbox)
+            self.changed.add((mailbox.trader, mailbox.name))  # its owner may be waiting for an item
+        else:
+            self.changed.discard((mailbox.trader, mailbox.name))
         self.size -= mailbox.size
         self._by_trader[mailbox.trader].remove(mailbox)
         if not self._by_trader[mailbox.trader]:

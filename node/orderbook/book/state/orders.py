@@ -54,8 +54,8 @@ class TraderState:
 
     __slots__ = (
         "balances", "by_client_id", "contribution", "deadline", "detailed", "dropped", "finished", "first",
-        "first_finished", "has_account", "has_mailbox", "is_dirty", "is_registered", "is_suspended", "last",
-        "last_finished", "last_row", "maker_discount", "max_open_orders", "max_stops", "name", "open_orders",
+        "first_finished", "has_account", "has_mailbox", "is_closed", "is_dirty", "is_registered", "is_suspended",
+        "last", "last_finished", "last_row", "maker_discount", "max_open_orders", "max_stops", "name", "open_orders",
         "packed_name", "rate_commands", "rate_window_ms", "reserved", "slot", "stops", "taker_discount", "text",
         "window_count", "window_end",
     )  # fmt: skip
@@ -64,6 +64,7 @@ class TraderState:
         # The fields that every order needs come first, to reduce cache misses.
         self.is_registered = False
         self.is_suspended = False
+        self.is_closed = False  # from CLOSE_ACCOUNT on, for ever
         self.is_dirty = False
         self.has_account = False  # from OPEN_ACCOUNT or its first balance, until CLOSE_ACCOUNT
         self.has_mailbox = False  # one that gets reports
@@ -110,7 +111,7 @@ class TraderState:
         return (self.maker_discount | self.taker_discount) != 0
 
     def is_idle(self) -> bool:
-        if self.open_orders or self.finished or self.reserved or self.has_account or self.has_mailbox:
+        if self.open_orders or self.finished or self.reserved or self.has_account or self.has_mailbox or self.is_closed:
             return False
         return self.window_end == 0 and not self.has_limits() and not self.has_controls() and not self.has_discount()
 
@@ -144,6 +145,8 @@ class TraderState:
             total = stir(total, self.text)
         if self.has_discount():
             total = mix_integers([total, self.text, self.maker_discount, self.taker_discount])
+        if self.is_closed:
+            total = stir(stir(total, self.text), self.text)
         for asset in range(self.count_assets()):
             free, held = self.balance(asset)
             carry = self.carry(asset)

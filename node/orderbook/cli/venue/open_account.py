@@ -124,7 +124,7 @@ def open_with(
         use_credentials(ClientCredentials(nodes.token, tls=own.tls, server_name=own.server_name))
         run(node, lambda client: client.pairs(), timeout=timeout, as_json=as_json)
         use_credentials(own)
-    if gateway is not None and not existing:  # the key of a closed account would open the new one
+    if gateway is not None and not existing:  # another person's key would open the new account
         api_keys.require_no_keys(gateway.keys, trader)
     if not run(node, lambda client: client.open_account(trader), timeout=timeout, as_json=as_json) and not existing:
         message = f"{trader!r} already has an account; to create more credentials for it, add --existing"

@@ -35,7 +35,7 @@ def traders(
 ) -> None:
     """List the traders with their balances and suspensions, or close an account.
 
-    An account stays when it is empty. To remove one with a mistyped name, move its balances, and then close it.
+    Closing is final: it ends all access of the trader, and the name can never have another account.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
@@ -95,8 +95,8 @@ def confirm_new_account(trader: str, node: str, timeout: float, as_json: bool) -
     if doubt is None:
         return
     if as_json or not _is_interactive():
-        fail(_unknown_account(f"{doubt} To open one, add --new-account."), as_json=as_json)
-    typer.confirm(f"{doubt} Open an account for {printable(trader)}?", abort=True, err=True)
+        fail(_unknown_account(f"{doubt} To credit it all the same, add --new-account."), as_json=as_json)
+    typer.confirm(f"{doubt} Credit {printable(trader)} all the same?", abort=True, err=True)
 
 
 async def warn_if_unknown(client: AsyncClient, trader: str, note: str = "") -> None:
@@ -122,12 +122,12 @@ def _print_traders(page: Page[Trader], as_json: bool) -> None:
         print_json({"traders": [*map(_document, page)], "next": page.next})
         return
     has_discounts = any(any(one.discount) for one in page)
-    table = PlainTable("trader", "orders", "asset", "free", "held", "suspended", *["discount"] * has_discounts)
+    table = PlainTable("trader", "orders", "asset", "free", "held", "restrictions", *["discount"] * has_discounts)
     for one in page:
         balances = [(each.asset, plain(each.free), plain(each.held)) for each in one.balances.values()]
         first, *others = balances or [("", "", "")]
         terms = [written_discount(one.discount)] if any(one.discount) else []
-        table.add_row(one.trader, str(one.open_orders), *first, _suspension(one.suspension), *terms)
+        table.add_row(one.trader, str(one.open_orders), *first, _restrictions(one), *terms)
         for balance in others:
             table.add_row(one.trader, "", *balance)
     show(table)
@@ -139,9 +139,12 @@ def _document(trader: Trader) -> dict[str, Any]:
     return asdict(trader) | {"suspension": suspension, "discount": trader.discount._asdict()}
 
 
-def _suspension(suspension: Suspension | None) -> str:
-    if suspension is None:
-        return ""
-    text = f"since {datetime.fromtimestamp(suspension.since_ms // 1000, UTC).isoformat()}"
+def _restrictions(trader: Trader) -> str:
+    parts = ["closed"] if trader.is_closed else []
+    return "; ".join([*parts, _suspension(trader.suspension)] if trader.suspension else parts)
+
+
+def _suspension(suspension: Suspension) -> str:
+    text = f"suspended since {datetime.fromtimestamp(suspension.since_ms // 1000, UTC).isoformat()}"
     text += ", withdrawals frozen" if suspension.freeze_withdrawals else ""
     return f"{text}: {suspension.reason}" if suspension.reason else text

@@ -220,7 +220,7 @@ class OrderStream:
         message = description[1] if description else f"status {error.status}: {challenge or error.message}"
         self._warn(f"a node rejects the token of this client: {message}")
         self._credentials.on_rejected()
-        if not self._credentials.renewable:
+        if error.status == 403 or not self._credentials.renewable:
             self._refused_by_node = NotAuthorized(error.status, {"code": "unauthorized", "message": message})
 
     def _warn(self, message: str) -> None:

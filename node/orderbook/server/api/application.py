@@ -136,19 +136,17 @@ def client_application(
 
 
 def _enforce_revocations(group: GroupMember, access: TokenAccess, sockets: ClientSockets) -> None:
-    """Reject revoked tokens. Their streams end with the entry that revokes them, so they get no later event."""
-    checked = 0
-
-    def valid_from(name: str) -> int:
-        return group.machine.valid_from(name)
+    """Reject the tokens that are revoked or of closed accounts. Their streams end before they get a later event."""
+    checked = (0, 0)
 
     def check(_applied: object = None) -> None:
         nonlocal checked
-        if (checksum := cast("OrderBook", group.machine).revocations.checksum) != checked:
-            checked = checksum
+        if (version := cast("OrderBook", group.machine).access_version) != checked:
+            checked = version
             sockets.check_grants()
 
-    access.valid_from = valid_from
+    access.valid_from = lambda name: group.machine.valid_from(name)  # a snapshot replaces the machine
+    access.is_closed = lambda name: cast("OrderBook", group.machine).is_closed(name)
     group.on_applied.append(check)
     group.on_change.append(check)  # a snapshot may have replaced the state
 

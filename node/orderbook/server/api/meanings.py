@@ -101,6 +101,7 @@ _OF_MARKETS = {
 _OF_ACCOUNTS = {
     "accounts": "with `spot`, orders need funds",
     "has_account": "the trader has an account",
+    "is_closed": "the trader had an account, which was closed; its name is never used again",
     "asset": "name of the asset",
     "assets": "the assets",
     "amount": "amount of the asset",

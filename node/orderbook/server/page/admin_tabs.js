@@ -103,13 +103,13 @@ async function resume(desk, path, what) {
 function accounts(desk) {
   const prefix = search("prefix", "Name starts with"), suspended = checkbox("suspended");
   const depositButton = button("Deposit", () => reporting("Deposit", () => deposit(desk)));
-  const row = ({ trader, open_orders: orders, suspension, balances }) => {
+  const row = ({ trader, is_closed: isClosed, open_orders: orders, suspension, balances }) => {
     const sums = (part) => balances.filter((one) => BigInt(one[part]) > 0n).map((one) => `${amount(one[part], one.decimals)} ${one.asset}`).join("\n") || "–";
     const frozen = suspension?.freeze_withdrawals ? ", withdrawals frozen" : "";
     const change = () => suspend(desk, trader, suspension);
     return {
       name: trader,
-      status: suspension ? `Suspended ${since(suspension.since_ms)}${frozen}\n${suspension.reason}` : "Active",
+      status: isClosed ? `Closed${frozen}` : suspension ? `Suspended ${since(suspension.since_ms)}${frozen}\n${suspension.reason}` : "Active",
       money: sums("free"),
       held: desk.pairs.hasAccounts ? sums("held") : "",
       orders: separated(String(orders)),
@@ -165,10 +165,11 @@ async function deposit(desk) {
       continue;
     }
     write(problem, "");
-    const { has_account: isKnown } = await desk.get("/v1/account", { trader });
+    const { has_account: isKnown, is_closed: isClosed } = await desk.get("/v1/account", { trader });
     const what = `${desk.pairs.money(units, asset)} to ${trader}`;
-    const why = isKnown ? "The trader can spend it at once." : `“${trader}” has no account. Check the spelling: this deposit would open one.`;
-    if (!(await desk.confirm(`Deposit ${what}?`, why, isKnown ? "Deposit" : "Open account and deposit"))) continue;
+    const without = isClosed ? "is closed: the money can only be moved or paid back" : "has no account. Check the spelling: this deposit would open one";
+    const why = isKnown ? "The trader can spend it at once." : `“${trader}” ${without}.`;
+    if (!(await desk.confirm(`Deposit ${what}?`, why, isKnown || isClosed ? "Deposit" : "Open account and deposit"))) continue;
     const body = { trader, asset, amount: String(units), reference: reference.value.trim(), reason: reason.value, time_ms: Date.now() };
     return desk.post("/v1/deposits", body, `${what} (${body.reference})`, "deposited");
   }

@@ -162,6 +162,7 @@ const REASONS = {
   token_missing: "This group requires a token: press Token.",
   token_expired: "The token has expired: press Token and give a new one.",
   token_revoked: "The token was revoked: press Token and give a new one.",
+  account_closed: "This account is closed.",
   awaits_resume: "Trading waits for an administrator after a takeover.",
   halted: "Trading is halted in all pairs.",
   pair_halted: "Trading in this pair is halted.",

@@ -1,11 +1,11 @@
-"""Frozen withdrawals and revoked tokens. The driver continues from a snapshot after every entry."""
+"""Frozen withdrawals, revoked tokens and closed accounts. The driver continues from a snapshot after every entry."""
 
 from orderbook import book
 from orderbook.book.messages import constants as c
 from orderbook.protocol.payable import is_payable
 from orderbook.protocol.tokens import LEEWAY_SECONDS
 from raftgroup.roles import Role
-from support.book.market import RestartingMarket, restored
+from support.book.market import Market, RestartingMarket, restored
 
 
 def reasons(market, *commands):
@@ -63,3 +63,56 @@ def test_the_oldest_of_too_many_revocations_applies_to_all_names():
     revocations.checksum = 0
     assert restored(machine).revocations.horizon == 7
     assert machine.state_hash != book.OrderBook().state_hash
+
+
+def with_closed_bob():
+    market = RestartingMarket(assets={"ETH": 0, "USDC": 0})
+    market.do(book.OpenAccount("bob"), book.CloseAccount("bob"))
+    return market
+
+
+def test_a_closed_name_never_gets_another_account():
+    market = with_closed_bob()
+    market.take_over()
+    assert reasons(market, book.OpenAccount("bob"), book.CloseAccount("bob")) == ["account_closed"]
+    market.do(book.Deposit("late", 1, "bob", "USDC", 2), move("out", "bob", "eve"), move("back", "eve", "bob"))
+    assert (market.machine.query(book.HasAccount("bob")), market.machine.query(book.IsClosed("bob"))) == (False, True)
+
+
+def test_a_late_payment_can_be_moved_or_paid_back_but_not_traded():
+    market = with_closed_bob()
+    assert reasons(market, book.Deposit("late", 1, "bob", "USDC", 2)) == []
+    assert market.buy(1, 1, at=1, trader="bob") == ["rejected 1 account_closed"]
+    assert reasons(market, move("out", "bob", "eve"), request("back"), book.SettleWithdrawal("back")) == []
+    assert market.machine.query(book.Balances("bob")).balances == []
+
+
+def test_only_a_name_with_an_account_can_be_closed_and_never_that_for_fees():
+    market = with_closed_bob()
+    market.do(book.CloseAccount("eve"), book.OpenAccount(book.FEE_ACCOUNT))
+    assert reasons(market, book.OpenAccount("eve"), book.CloseAccount(book.FEE_ACCOUNT)) == ["invalid_trader"]
+
+
+def test_a_closed_name_differs_from_an_unknown_one_in_the_state_hash():
+    assert with_closed_bob().machine.state_hash != RestartingMarket(assets={"ETH": 0, "USDC": 0}).machine.state_hash
+
+
+def test_closing_drops_the_mailboxes_of_a_trader_and_allows_no_new_one():
+    market = RestartingMarket(assets={"ETH": 0, "USDC": 0})
+    market.context.session = 1
+    market.do(book.Attach("DESK", True, 1, trader="bob"), book.Deposit("in", 1, "bob", "USDC", 1))
+    market.buy(1, 1, at=1, trader="bob")
+    ending = book.CancelOrder(1), move("out", "bob", "eve"), book.CloseAccount("bob")  # its report is not stored yet
+    assert market.do(*ending)[-2:] == ["account_closed bob True", "mailbox_dropped bob DESK"]
+    assert market.machine.query(book.Mailboxes()) == []
+    again = book.Append("DESK", 0, trader="bob"), book.Attach("DESK", True, 1, trader="bob")
+    assert reasons(market, *again) == ["not_attached", "account_closed"]
+
+
+def test_the_owner_of_a_mailbox_is_woken_when_its_account_is_closed():
+    market = Market(assets={"ETH": 0, "USDC": 0})
+    market.context.session = 1
+    market.do(book.OpenAccount("bob"), book.Attach("DESK", True, 1, trader="bob"))
+    market.machine.changed_mailboxes.clear()
+    market.do(book.CloseAccount("bob"))
+    assert market.machine.changed_mailboxes == {("bob", "DESK")}

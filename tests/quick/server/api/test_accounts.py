@@ -125,7 +125,7 @@ async def test_a_command_asks_before_it_credits_an_unknown_name(venue: Venue, mo
         result = await asyncio.to_thread(run, *line.split(), *options, stdin=answer)
         return result.exit_code, result.output
 
-    advice = "To open one, add --new-account.\n"
+    advice = "To credit it all the same, add --new-account.\n"
     for line in ("deposit alcie 5 USDC", "move bob alcie 5 USDC --reason gift"):
         assert await command(line) == (1, f"Error: alcie has no account; did you mean alice? {advice}")
     assert await command("deposit alcie 5 USDC", role="wallet") == (1, f"Error: alcie has no account. {advice}")

@@ -9,7 +9,7 @@ from operator import attrgetter
 from typing import Any
 
 from support.book.model import matching
-from support.book.model.state import DAY_MS, MAX_AMOUNT, Pair, State, require, within
+from support.book.model.state import DAY_MS, FEES, MAX_AMOUNT, Pair, State, require, within
 
 ASSET = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,31}")
 PAIR = re.compile(f"{ASSET.pattern}/{ASSET.pattern}")
@@ -191,6 +191,7 @@ def enable_accounts(state: State) -> None:
 def open_account(state: State, trader: str) -> None:
     require(state.has_accounts, "no_accounts")
     require(1 <= len(trader) <= 256, "invalid_trader")
+    require(trader not in state.closed, "account_closed")
     require(trader in state.accounts or state.size() < state.room, "book_full")
     state.emit("account_opened", trader, trader not in state.accounts)
     state.accounts.add(trader)
@@ -198,11 +199,16 @@ def open_account(state: State, trader: str) -> None:
 
 def close_account(state: State, trader: str) -> None:
     require(state.has_accounts, "no_accounts")
-    require(1 <= len(trader) <= 256, "invalid_trader")
+    require(1 <= len(trader) <= 256 and trader != FEES, "invalid_trader")
     is_empty = not state.orders_of(trader) and not any(state.owned[trader, asset] for asset in state.decimals)
     require(is_empty or trader not in state.accounts, "account_not_empty")
     state.emit("account_closed", trader, trader in state.accounts)
-    state.accounts.discard(trader)
+    if trader in state.accounts:
+        state.accounts.remove(trader)
+        state.closed.add(trader)
+        for key in [key for key in state.mailboxes if key[0] == trader]:
+            del state.mailboxes[key]
+            state.emit("mailbox_dropped", *key)
 
 
 def set_discount(state: State, trader: str, maker_bps: int | None, taker_bps: int | None) -> None:

@@ -43,6 +43,7 @@ def attach(state: State, name: str, with_reports: bool, number: int, reset: bool
     key, known = _find(state, name, trader)
     require(within(number), "malformed")
     require(state.session, "not_permitted")
+    require(key[0] not in state.closed, "account_closed")
     own = sum(each.trader == key[0] for each in state.mailboxes.values())
     require(known or (own < 8 and len(state.mailboxes) < 1024), "too_many_mailboxes")
     mailbox = known or Mailbox(*key, with_reports)

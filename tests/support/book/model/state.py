@@ -369,6 +369,7 @@ class State:
         self.has_accounts = False
         self.decimals: dict[str, int] = {}
         self.accounts: set[str] = set()
+        self.closed: set[str] = set()
         self.owned: Counter[tuple[str, str]] = Counter()  # free and held units, by trader and asset
         self.unpaid: dict[tuple[str, str], Fraction] = {}  # of fees, by trader and asset
         self.discounts: dict[str, tuple[int, int]] = {}  # maker and taker, of the traders that have one
@@ -531,6 +532,7 @@ class State:
         owners = (
             {order.trader for order in (*self.orders, *self.reserved)} | self.accounts | self.traders_with_reports()
         )
+        owners |= self.closed
         return owners.union(self.kept, self.limits, self.windows, self.timers, self.suspended, self.discounts) - {""}
 
     def size(self) -> int:

@@ -182,6 +182,7 @@ def _check_halts(state: State, order: Order) -> None:
     require(not state.halted, "halted")
     require(not order.pair.halted, "pair_delisted" if order.pair.delisted else "pair_halted")
     require(order.trader not in state.suspended, "trader_suspended")
+    require(order.trader not in state.closed, "account_closed")
 
 
 def _check_limits(state: State, order: Order) -> None:

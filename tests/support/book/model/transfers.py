@@ -109,7 +109,7 @@ def _store(state: State, new: Transfer) -> None:
 def _book(state: State, transfer: Transfer, reason: str) -> None:
     for leg in transfer.legs:
         state.owned[leg.trader, leg.asset] += leg.change
-        state.accounts.add(leg.trader)
+        state.accounts |= {leg.trader} - state.closed
         _emit(state, transfer, leg, reason)
     state.drop_empty_accounts()
 

@@ -168,7 +168,7 @@ class TokenAccess:
 
     With ``anonymous="observer"``, clients without a token can read market data. ``now`` returns seconds since the
     epoch. ``names`` are the names of this node. ``refused`` counts rejected tokens by reason. ``valid_from``
-    returns the time before which the tokens of a name are revoked.
+    returns the time before which the tokens of a name are revoked, and ``is_closed`` whether its account was closed.
     """
 
     mode: Literal["none", "tokens"] = "tokens"
@@ -183,6 +183,7 @@ class TokenAccess:
     ) -> None:
         self.refused = dict.fromkeys(Refusal, 0)
         self.valid_from: Callable[[str], int] = lambda name: 0
+        self.is_closed: Callable[[str], bool] = lambda name: False
         self._keys = keys
         self._audience = audience
         self._now = now
@@ -237,6 +238,8 @@ class TokenAccess:
                 self._verified.clear()
             issued, limits = max(int(claims.issued), 1), self._keys.limits(claims.key)
             grant = self._verified[token] = Grant(claims.subject, claims.role, claims.expires, token, issued, limits)
+        if grant.role is Role.WRITER and self.is_closed(grant.name):  # other roles need no account
+            raise TokenRefused(Refusal.ACCOUNT_CLOSED, f"the account of {grant.name} is closed")
         if grant.issued < (valid_from := self.valid_from(grant.name)):
             moment = datetime.fromtimestamp(valid_from, UTC).isoformat()
             raise TokenRefused(Refusal.REVOKED, f"the token was revoked; it needs an iat of {moment} or later")

@@ -5,7 +5,7 @@ status  meaning
 ======  ===================================================================================================
 400     invalid request: ``problems`` contains each invalid field and what is allowed
 401     no valid token; the connection is closed
-403     the client's role is not sufficient
+403     the client's role is not sufficient, or its account is closed
 404     unknown route, pair, order or member, or the group has no accounts
 405     the route doesn't support the method
 408     the body did not arrive in time; not executed
@@ -102,11 +102,15 @@ def invalid(problems: Iterable[tuple[str, str]]) -> ApiError:
 
 
 def unauthorized(reason: Refusal, message: str) -> ApiError:
-    """Return a 401 response. As RFC 6750 demands, its challenge has no error code if the request had no token."""
+    """Return the response to a rejected token: 401, or 403 if a new token would not help.
+
+    As RFC 6750 demands, its challenge has no error code if the request had no token.
+    """
     quoted = message.replace('"', "'").encode("ascii", "replace").decode()
     invalid = f'{REALM}, error="invalid_token", error_description="{quoted}"'
     challenge = REALM if reason is Refusal.MISSING else invalid
-    return ApiError(401, "unauthorized", message, {"WWW-Authenticate": challenge}, reason=reason.value)
+    status = 403 if reason is Refusal.ACCOUNT_CLOSED else 401
+    return ApiError(status, _HTTP_CODES[status], message, {"WWW-Authenticate": challenge}, reason=reason.value)
 
 
 def invalid_by(location: str, error: ValidationError) -> ApiError:

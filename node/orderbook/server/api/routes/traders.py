@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, StringConstraints
 
-from orderbook.book import Assets, HasAccount, OpenOrders, Traders
+from orderbook.book import Assets, HasAccount, IsClosed, OpenOrders, Traders
 from orderbook.book.messages.constants import MAX_TRADER
 from orderbook.book.messages.queries import MAX_PAGE, ORDER_CURSOR, TraderView
 from orderbook.protocol import fields as f
@@ -32,6 +32,7 @@ class AccountResponse(f.Document):
     index: f.Index
     trader: f.Name
     has_account: bool
+    is_closed: bool
 
 
 class _ListQuery(f.ReadQuery):
@@ -53,10 +54,11 @@ class OpenOrdersQuery(_ListQuery):
 
 
 class Trader(f.Document):
-    """A trader with an account, orders, limits, a discount or a suspension."""
+    """A trader with an open or closed account, orders, limits, a discount or a suspension."""
 
     trader: f.Name
     has_account: bool
+    is_closed: bool
     open_orders: Annotated[int, Field(description="including waiting stops")]
     suspension: responses.Suspension | None
     balances: Annotated[list[responses.Balance], Field(description="those that are not 0, sorted by asset")]
@@ -85,7 +87,7 @@ async def get_account(call: Call[f.NoParameters, f.TraderQuery, None]) -> Respon
     named = call.query.trader
     trader = named if named and call.principal.role is Role.SERVICE else call.trader(named)
     has_account, index = await ask_accounts(call, HasAccount(trader))
-    return read_at(index, trader=trader, has_account=has_account)
+    return read_at(index, trader=trader, has_account=has_account, is_closed=call.group.machine.query(IsClosed(trader)))
 
 
 @route("GET /v1/traders", AUDITORS, TradersResponse, missing="The asset is not defined.")

@@ -5,6 +5,7 @@ reason                 what the client does
 =====================  =============================================================================================
 ``token_expired``      connect to any node with a new token; sessions and sequences continue
 another ``Refusal``    the same: the token was revoked, or its key was removed or may no longer sign it
+``account_closed``     stop; no token of this trader is valid any more
 ``going_away``         connect to another node at once, because this one stops (close code 1001)
 =====================  =============================================================================================
 
