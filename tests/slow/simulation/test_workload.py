@@ -35,7 +35,6 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.TOO_MANY_WITHDRAWALS,
     RejectReason.REFERENCES_FULL,
     RejectReason.HAS_FILLS,
-    RejectReason.WITHDRAWALS_FROZEN,
     RejectReason.ACCOUNT_NOT_EMPTY,
     RejectReason.NAME_COLLIDES,
 }
@@ -58,7 +57,9 @@ RARE_EVENTS = {  # to save time, these commands are more frequent until their ev
     Trading._change_pair: ["rejected quantity_above_limit"],
     Trading._halt_pair: ["rejected cancels_pending"],
     Trading._change_fees: ["discount_set"],
-    Trading._define_an_asset: ["account_opened", "account_closed"],
+    Trading._define_an_asset: ["account_opened", "account_closed", "rejected account_closed"],
+    Trading._suspend: ["rejected withdrawals_frozen"],
+    Trading._revoke: [(WriteMode.PLAIN, Status.REFUSED)],
 }
 
 
@@ -90,6 +91,7 @@ def _worlds() -> Iterator[World]:
 def _wanted() -> set[object]:
     names = {kind.__name__ for kind in COMMANDS.values()} - {"PlaceOrder"}
     modes = {(mode, Status.REFUSED if mode is WriteMode.REUSED_KEY else Status.ANSWERED) for mode in WriteMode}
+    modes.add((WriteMode.PLAIN, Status.REFUSED))  # its token was revoked
     kept_out = {EntryType.RECOVERY, EntryType.SET_MACHINE_VERSION}  # these need other shapes
     kept_out |= {EntryType.ARCHIVE_CUT, EntryType.ARCHIVED, EntryType.RESTORED}  # see test_archive
     kept_out |= {EntryType.ARCHIVE_CHANGED, EntryType.DEMOTE, EntryType.UNDEMOTE}  # see test_money

@@ -7,6 +7,8 @@ reply     [number, "ok", ...]  [number, "unavailable", reason]  [number, "outcom
           [number, "refused", outcome, detail]
 
 A client's name determines its role: names that begin with ``t`` are traders, and all others are administrators.
+Plain writes carry an old token, which the node does not check, like a node that lags. So a revocation of the client's
+name must end these writes in the log, while its other writes keep the world busy.
 """
 
 from __future__ import annotations
@@ -28,6 +30,7 @@ from support.faults.network import FaultyChannel
 from support.simulation.machine import Observe
 
 READ_INTERVALS = (0.0, 0.0, 0.05, 0.2)  # seconds; a busy node reads many requests at once, which then share an entry
+OLD_TOKEN = 1  # its time of issue, in seconds since 1970
 
 Reply = Callable[[list[Any]], None]
 
@@ -100,7 +103,8 @@ class Frontend:
                 error = RequestRejected(result.outcome, result.detail)
             _reply_to(result, error, reply)
 
-        replica.submit(client, role_of(client), Request(entry_type, body, commands), answered)
+        request = Request(entry_type, body, commands, issued=0 if key else OLD_TOKEN)
+        replica.submit(client, role_of(client), request, answered)
 
     def _submit(self, transport: LocalTransport, kind: str, fields: list[Any], reply: Reply) -> None:
         def answered(result: Result | None, error: GroupError | None) -> None:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgpack
 
+from orderbook.book import EventKind, OrderBook
 from raftgroup.sessions.state import Outcome
 from support.linearizability.real_time import Timed, contradiction
 from support.simulation.client import Client, Read, Status, Write, WriteMode
@@ -38,6 +39,7 @@ def check_histories(world: World) -> None:
     for run in machine.runs:
         runs.setdefault(run.digest, []).append(run)
     recovered_at, kept = world.invariants.recovered_at, world.invariants.kept
+    revoked_at = _revocations(world.invariants) if isinstance(machine.inner, OrderBook) else {}
     for client in world.clients:
         for write in client.writes:
             if write.mode is WriteMode.REUSED_KEY and recovered_at:
@@ -45,6 +47,7 @@ def check_histories(world: World) -> None:
             if write.invoked <= recovered_at and (write.status is not Status.ANSWERED or write.index > kept):
                 continue
             _check_write(write, runs.get(write.digest, []), world.invariants)
+            _check_token(write, runs.get(write.digest, []), revoked_at.get(client.name))
         _check_session_order(client, runs)
         for read in client.reads:
             if read.index >= 0 and not (read.invoked <= recovered_at and read.index > kept):
@@ -63,7 +66,7 @@ def _check_write(write: Write, runs: list[Run], invariants: Invariants) -> None:
     if write.mode is WriteMode.REUSED_KEY:
         _check_reused_key(write, runs)
         return
-    if write.status is Status.REFUSED:  # these clients send only valid requests
+    if write.status is Status.REFUSED and write.outcome is not Outcome.REVOKED:  # clients send only valid requests
         raise HistoryBroken(f"{write} was rejected; executions: {runs}")
     if write.status is Status.ANSWERED:
         if not runs:
@@ -76,6 +79,25 @@ def _check_write(write: Write, runs: list[Run], invariants: Invariants) -> None:
         published = invariants.answers[write.index].events[write.ordinal : write.ordinal + len(write.events)]
         if not _equal(write.events, published):
             raise HistoryBroken(f"{write} names a sequence at which the entry has {published}")
+
+
+def _revocations(invariants: Invariants) -> dict[str, int]:
+    """Return for each revoked name the index of its first revocation."""
+    first: dict[str, int] = {}
+    for index, applied in sorted(invariants.answers.items()):
+        for event in applied.events:
+            if event[0] == EventKind.TOKENS_REVOKED:
+                first.setdefault(event[2], index)
+    return first
+
+
+def _check_token(write: Write, runs: list[Run], revoked_at: int | None) -> None:
+    """Check that a revocation rejects the later plain writes of its client, and no others."""
+    has_revoked_token = write.mode is WriteMode.PLAIN and revoked_at is not None
+    if write.outcome is Outcome.REVOKED and (runs or not has_revoked_token):
+        raise HistoryBroken(f"{write} was rejected as revoked; executions: {runs}")
+    if has_revoked_token and runs and revoked_at is not None and runs[0].index > revoked_at:
+        raise HistoryBroken(f"{write} was executed at {runs[0].index}, after its revocation at {revoked_at}")
 
 
 def _check_reused_key(write: Write, runs: list[Run]) -> None:

@@ -67,6 +67,10 @@ class RecordingMachine(ByteStateMachine):
         bodies: Sequence[bytes] = self.inner.initial_commands()
         return bodies
 
+    def valid_from(self, principal: str) -> int:
+        seconds: int = self.inner.valid_from(principal)
+        return seconds
+
     def apply(self, context: ApplyContext, body: bytes, count: int) -> list[RawEvent]:
         self._record(Run(context.index, context.session, digest_of(body), len(self.runs)))
         events: list[RawEvent] = self.inner.apply(context, body, count)

@@ -217,10 +217,13 @@ class Trading:
         return CancelAllAfter(self._random.choice((-1, 0, 300, 1_000, 4_000)), self._trader())
 
     def _suspend(self, earlier: int) -> Command:
-        return Suspend(TRADERS[-1], self._random.random() < 0.5, "a review")
+        return Suspend(TRADERS[-1], self._random.random() < 0.5, "a review", self._random.choice((None, False, True)))
 
     def _reinstate(self, earlier: int) -> Command:
-        return Reinstate(TRADERS[-1]) if earlier % 5 else Revoke(TRADERS[-1])
+        return Reinstate(TRADERS[-1])
+
+    def _revoke(self, earlier: int) -> Command:
+        return Revoke(f"{self._random.choice('ct')}{self._random.randrange(1, 7)}")  # the name of a client
 
     def _change_controls(self, earlier: int) -> Command:
         value, collar = self._random.choice((0, 0, 1_500, 15_000)), self._random.choice((0, 300, 800))
@@ -337,6 +340,7 @@ KINDS: dict[Make, float] = {
     Trading._set_a_timer: 0.7,
     Trading._suspend: 0.2,
     Trading._reinstate: 0.7,
+    Trading._revoke: 0.2,
     Trading._change_controls: 0.4,
     Trading._define_an_asset: 0.3,
 }
