@@ -77,6 +77,9 @@ class Line(f.Document):
     detail: Annotated[str, Field(description="the reason of the transfer, or the id of the order")]
 
 
+_STATEMENT_COLUMNS = (*(name for name in Line.model_fields if name != "detail"), "total", "detail")
+
+
 class DiscountChange(f.Document):
     """The discount on the fees of the orders that a trader placed from this time on."""
 
@@ -136,17 +139,20 @@ class Statement(PeriodDocument):
         return {"day": self.day, "last_day": self.last_day, "since": since, "before": end}
 
     def csv(self, *, only_lines: bool = False, before: tuple[int, int] | None = None) -> str:
-        """Return one table: heading, balances and lines. If there are more, a last row has ``next_page``."""
+        """Return one table: heading, balances and lines. If there are more, a last row has ``next_page``.
+
+        The balances have their own column, so that the sum of ``amount`` or ``fee`` is that of the lines.
+        """
         rows: list[dict[str, Any]] = []
         if not only_lines:
-            rows.append({name: name for name in Line.model_fields})
+            rows.append({name: name for name in _STATEMENT_COLUMNS})
             rows += [{"type": name, "detail": text} for name, text in (("trader", self.trader), *self.heading())]
             for asset, figure, amount in _figures(self.balances):
-                rows.append({"type": f"balance_{figure}", "asset": asset, "amount": amount})
+                rows.append({"type": f"balance_{figure}", "asset": asset, "total": amount})
         rows += [dict(line) | {"sequence": "{}:{}".format(*line.sequence)} for line in self.lines]
         if self.more:
             rows.append({"type": "more", "detail": "&".join(map("=".join, self.next_page(before).items()))})
-        return _csv(map(row.get, Line.model_fields) for row in rows)
+        return _csv(map(row.get, _STATEMENT_COLUMNS) for row in rows)
 
 
 class Report(PeriodDocument):

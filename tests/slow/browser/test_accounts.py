@@ -117,7 +117,7 @@ async def test_the_statement_is_shown_and_downloaded(browser: Browser, exchange:
         async with page.expect_download() as started:
             await page.click("#statement-csv")
         rows = list(csv.DictReader((await (await started.value).path()).read_text().splitlines()))
-        of_g = [(row["type"], row["amount"]) for row in rows if row["asset"] == "G"]
+        of_g = [(row["type"], row["amount"] or row["total"]) for row in rows if row["asset"] == "G"]
         assert of_g[-2:] == [("deposit", "1000"), ("buy", "1")] and ("balance_closing", "1000.998") in of_g
         assert "more" not in {row["type"] for row in rows}
         await page.fill("#statement-last-day", "2019-01-01")

@@ -7,6 +7,7 @@ import csv
 import threading
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, closing
+from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
@@ -117,6 +118,9 @@ async def test_statements_and_reports_reconcile_with_the_group(
             pages += rows
             await venue.trade(103)  # after the closing balances of the first page
         assert pages[-7:] == list(csv.reader(statement.csv().splitlines()))[-7:] and "'=cmd bob" in pages[-7]
+        table = [row for row in csv.DictReader(statement.csv().splitlines()) if row["asset"] == "ETH"]
+        [closing] = [Decimal(row["total"]) for row in table if row["type"] == "balance_closing"]
+        assert sum(Decimal(row[column] or 0) for row in table for column in ("amount", "fee")) == closing != 0
         for role, query, status in (
             ("trader", "statement", 200),
             ("trader", "statement?trader=alice", 403),
