@@ -106,7 +106,10 @@ class Reader:
         program, *words = shlex.split(command, comments=True)
         if program == "export":
             for word in words:
-                self._monkeypatch.setenv(*word.split("="))
+                name, value = word.split("=")
+                self._monkeypatch.setenv(name, (await _execute(f"printf %s {value}"))[1] if "$" in value else value)
+        elif program == "umask":
+            self._servers.callback(os.umask, os.umask(int(words[0], 8)))
         elif program == "orderbook" and words[0] in _SERVERS:
             if words[0] not in self._started:
                 await self._serve(words[0], command.partition(" #")[0].removesuffix("&"))
@@ -163,7 +166,7 @@ async def _execute(command: str) -> tuple[int, str]:
         code, output, _ = await finish(await start_command("-c", f"exec 2>&1; {command}", program=["sh"]))
         return code, output
     command, _, file = command.partition(" > ")
-    result = await asyncio.to_thread(run, *shlex.split(command, comments=True)[1:])
+    result = await asyncio.to_thread(run, *shlex.split(os.path.expandvars(command), comments=True)[1:])
     if file:
         await asyncio.to_thread(Path(file).write_text, result.stdout)
     return result.exit_code, result.stderr if file else result.output

@@ -38,7 +38,6 @@ from orderbook.book import (
     PairDefined,
     Rejected,
     RejectReason,
-    RequestWithdrawal,
 )
 from orderbook.client.errors import CommandRejected, GroupError, OutcomeUnknown, Unavailable, Unreachable, advice_for
 from orderbook.client.mistyped_names import describe_missing_account
@@ -204,7 +203,7 @@ class BaseClient:
         if isinstance(command, Move):
             payers = [movement.from_trader for movement in command.movements]
         else:
-            payers = [command.trader if isinstance(command, RequestWithdrawal) else rejected.trader]
+            payers = [rejected.trader]
         with suppress(GroupError):  # a failed read must not hide the rejection
             for payer in dict.fromkeys(payers):
                 if payer != self._backend.principal() and (missing := await describe_missing_account(query, payer)):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 import aiohttp
@@ -143,6 +144,10 @@ async def test_an_administrator_halts_suspends_and_deposits_after_a_question(bro
         await page.select_option("#question [name=asset]", "USDC")
         for name, text in {"trader": "alcie", "reference": "bank-1", "amount": "5,000"}.items():
             await page.fill(f"#question [name={name}]", text)
+        await page.keyboard.press("Enter")
+        await has_text(page, "#question", "The time of the payment is missing.")
+        await page.fill("#question [name=paid]", f"{datetime.now(UTC) - timedelta(days=1):%Y-%m-%dT%H:%M}")
+        await page.focus("#question [name=amount]")
         await page.keyboard.press("Enter")
         await has_text(page, "#question", "can mean 5.000 or 5000")
         await page.fill("#question [name=amount]", "100000000.00000001")  # more than 2^53 units

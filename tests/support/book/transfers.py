@@ -40,7 +40,7 @@ class Transfers:
     def _identity(self) -> tuple[str, int]:
         """Return a new reference and its time."""
         state, now = self._state, self._comparison.context.now_ms
-        limits = (now, now + DAY_MS, now - state.reference_days * DAY_MS, state.horizon)
+        limits = (now, now + DAY_MS, now - 3650 * DAY_MS, now - state.reference_days * DAY_MS, state.horizon)
         known = [each.time_ms for each in state.references.values()] or [now]
         lasting = (now, now + 20, now + 500) * (4 if state.is_share_full() else 1)  # these can't be forgotten yet
         times = (now - 1, *lasting, self._pick(*known), self._pick(*limits) + self._pick(-1, 0, 1))

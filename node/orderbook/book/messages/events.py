@@ -55,7 +55,8 @@ _RULES = {
     RejectReason.RESET_REQUIRED: "its numbers may have gone back in a takeover, or are above 2000000000",
     RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
     RejectReason.INVALID_REFERENCE: "a reference has 1 to 128 ASCII characters from space to ~",
-    RejectReason.INVALID_TIME: "time_ms is in milliseconds since 1970, and at most a day after log time",
+    RejectReason.INVALID_TIME: "time_ms is in milliseconds (not seconds) since 1970, from ten years before log time to "
+    "a day after it",
     RejectReason.INVALID_REASON: "a reason has up to 200 characters, and a move needs one",
     RejectReason.REFERENCE_CONFLICT: "the reference belongs to a transfer with another type, time, trader, asset or "
     "amount",

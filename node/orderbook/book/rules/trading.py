@@ -180,7 +180,7 @@ def _run_delivered(book: Book, command: CommandReader) -> None:
 def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> None:
     """Report a rejection, with the order id and the pair if they are valid.
 
-    The event belongs to the principal, unless an admin acts for a trader.
+    The event belongs to the principal, unless an admin acts for a trader, or it rejects a trader's withdrawal.
     """
     book.rejected[reason] += 1
     number: i64 = 0
@@ -192,6 +192,10 @@ def _reject(book: Book, operation: i64, command: CommandReader, reason: i64) -> 
         trader = batch.principal
     if reason != c.PAIR_BUSY:  # other traders cause it
         count_without_debt(book, book.trader_of(trader))
+    if operation == c.REQUEST_WITHDRAWAL and reason != c.NOT_PERMITTED:  # after the count: the trader did not send it
+        payer = command.name(at.TRANSFER_MOVEMENTS + at.MOVEMENT_TRADER)
+        if payer is not None and payer.is_valid_trader:
+            trader = payer
     pair = command.text(_PAIR_FIELDS[operation]) if operation in _PAIR_FIELDS else None
     if pair is None or not (pair in book.pairs or is_pair_name(pair)):
         pair = ""

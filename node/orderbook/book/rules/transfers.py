@@ -162,11 +162,14 @@ def _read_movement(book: Book, transfer: _Transfer, command: CommandReader, firs
 
 
 def _check_time(book: Book, time_ms: i64) -> i64:
+    # The bound is the longest retention. A tighter one could reject a wallet's repeat after a restore to an old state.
+    if not book.now - c.MAX_REFERENCE_DAYS * c.DAY_MS <= time_ms <= book.now + c.DAY_MS:
+        return c.INVALID_TIME
     horizon = book.ledger.references.horizon
     if time_ms <= horizon:
         advice = "it may have been executed, so look it up in the history"
         return book.explain(c.TRANSFER_TOO_OLD, f"references up to time_ms {horizon} are forgotten; {advice}")
-    return c.INVALID_TIME if time_ms > book.now + c.DAY_MS else c.OK
+    return c.OK
 
 
 def _check_freeze(book: Book, transfer: _Transfer) -> i64:

@@ -149,15 +149,17 @@ async function reinstate(desk, trader) {
 async function deposit(desk) {
   const name = input("trader"), sum = input("amount", { inputmode: "decimal" }), reason = input("reason", { maxlength: 200 });
   const reference = input("reference", { maxlength: 128, value: `page-${randomKey().slice(0, 16)}` });
+  const paid = input("paid", { type: "datetime-local", step: 1 }); // no default, because a repeat needs the same time
   const assets = element("select", { name: "asset" }, ...["", ...Object.keys(desk.pairs.decimals).sort()].map((asset) => element("option", {}, asset)));
   const problem = element("p", { class: "error", role: "alert" });
-  const labels = { Trader: name, Asset: assets, Amount: sum, "Reference of the payment": reference, "Reason, which the trader can read": reason };
+  const labels = { Trader: name, Asset: assets, Amount: sum, "Reference of the payment": reference, "Time of the payment, in your time zone": paid, "Reason, which the trader can read": reason };
   const fields = Object.entries(labels).map(([text, field]) => labelled(text, field));
-  while (await desk.confirm("Deposit", "A reference is credited only once.", "Continue", ...fields, problem)) {
+  while (await desk.confirm("Deposit", "A repeat with the same reference and time changes nothing.", "Continue", ...fields, problem)) {
     const trader = name.value.trim(), asset = assets.value;
     let units;
     try {
       if (!trader || !asset) throw new OffIncrement(`The ${trader ? "asset" : "trader"} is missing.`);
+      if (!paid.value) throw new OffIncrement("The time of the payment is missing.");
       units = new Increment(amount(1, desk.pairs.decimals[asset])).parseUnits(sum.value, "amount", 2n ** 62n - 1n);
     } catch (error) {
       if (!(error instanceof OffIncrement)) throw error;
@@ -170,7 +172,7 @@ async function deposit(desk) {
     const without = isClosed ? "is closed: the money can only be moved or paid back" : "has no account. Check the spelling: this deposit would open one";
     const why = isKnown ? "The trader can spend it at once." : `“${trader}” ${without}.`;
     if (!(await desk.confirm(`Deposit ${what}?`, why, isKnown || isClosed ? "Deposit" : "Open account and deposit"))) continue;
-    const body = { trader, asset, amount: String(units), reference: reference.value.trim(), reason: reason.value, time_ms: Date.now() };
+    const body = { trader, asset, amount: String(units), reference: reference.value.trim(), reason: reason.value, time_ms: Date.parse(paid.value) };
     return desk.post("/v1/deposits", body, `${what} (${body.reference})`, "deposited");
   }
 }
@@ -233,7 +235,7 @@ function detailInWords(key, value, { asset, pair = "" }, pairs) {
   if (value === Number(MAX_UNITS) || (key === "max_value" && Number(value) === 0)) return "none";
   if (of in pairs.decimals) return pairs.money(value, of);
   if (key.endsWith("_fee")) return rate(value);
-  return `${value}${key.endsWith("_price") ? " ticks" : key.endsWith("_quantity") ? " lots" : ""}`;
+  return `${value}${key.endsWith("price") ? " ticks" : key.endsWith("quantity") ? " lots" : ""}`;
 }
 
 function report(desk) {

@@ -13,6 +13,7 @@ from orderbook.book import (
     Movement,
     References,
     RequestWithdrawal,
+    Role,
     SettleWithdrawal,
     Suspend,
     VoidWithdrawal,
@@ -44,6 +45,26 @@ def deposit(reference, time_ms=NOW, amount=10):
 
 def request(reference, time_ms=NOW, amount=1):
     return RequestWithdrawal(reference, time_ms, "bob", "USDC", amount)
+
+
+def test_a_time_in_seconds_is_rejected_instead_of_being_forgotten():
+    market = opened()
+    market.context.now_ms = now = 1_800_000_000_000
+    oldest = now - c.MAX_REFERENCE_DAYS * c.DAY_MS
+    assert outcomes(market, deposit("a", now // 1000), deposit("a", oldest - 1)) == ["invalid_time"] * 2
+    assert outcomes(market, deposit("a", oldest), deposit("b", now)) == ["transferred"] * 2
+    assert outcomes(market, deposit("c", now // 1000), deposit("a", oldest)) == ["invalid_time", "transfer_too_old"]
+
+
+def test_a_rejected_withdrawal_names_its_trader_and_does_not_use_its_rate():
+    market = opened()
+    market.do(Configure(rate_commands=1, rate_window_ms=1000), deposit("in"))
+    market.context.principal, market.context.role = "wallet", Role.SERVICE
+    assert outcomes(market, request("out", amount=11)) == ["insufficient_funds"]
+    assert market.events[0].trader == "bob"
+    assert market.as_trader("bob").buy(1, 1, at=1) == ["accepted 1 rests 1"]
+    assert outcomes(market.as_trader("eve"), request("out")) == ["not_permitted"]
+    assert market.events[0].trader == "eve"
 
 
 def test_equal_payments_are_told_apart_by_their_references():

@@ -132,11 +132,12 @@ class Model:
         acts_for_trader = state.role == "admin" and name in OF_TRADERS and 1 <= len(trader) <= 256
         if "pair_busy" not in rejection.args:
             state.count_without_debt(trader if acts_for_trader else state.principal)
+        is_of_payer = name == "RequestWithdrawal" and "not_permitted" not in rejection.args and 1 <= len(trader) <= 256
         state.emit(
             "rejected",
             id if isinstance(id, int) and within(id) else 0,
             _AnyOf(rejection.args),
-            trader if acts_for_trader else state.principal,
+            trader if acts_for_trader or is_of_payer else state.principal,
             pair if administration.PAIR.fullmatch(pair) else "",
             state.now,
             rejection.first.id if isinstance(rejection, trading.Duplicate) else 0,

@@ -87,8 +87,8 @@ def _is_new(state: State, new: Transfer, reason: str) -> bool:
         require((known.type, known.time_ms, known.legs) == (new.type, new.time_ms, new.legs), "reference_conflict")
         _emit_repeat(state, known)
         return False
+    require(-3650 * DAY_MS <= new.time_ms - state.now <= DAY_MS, "invalid_time")
     require(new.time_ms > state.horizon, "transfer_too_old")
-    require(new.time_ms <= state.now + DAY_MS, "invalid_time")
     return True
 
 
