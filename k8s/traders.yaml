@@ -3,6 +3,7 @@
 #
 # The pod runs in the namespace of the group, and needs a token in a Secret. The simulated traders need the role admin,
 # because they trade under many names. Leave out --role for a program that trades under its own name.
+# If the group has a history, its audit trail gets each order of an admin; see `orderbook population --signing-key`.
 #
 #   kubectl create secret generic traders-token -n trading \
 #     --from-literal=token="$(kubectl orderbook token eth -n trading --subject traders --role admin --ttl 30d)"

@@ -27,7 +27,9 @@ class ApplyContext:
     Several batches can share an entry. They have the same ``index`` and the same times.
     """
 
-    __slots__ = ("elapsed_ms", "index", "machine_bytes", "machine_version", "now_ms", "principal", "role", "session")
+    __slots__ = (
+        "elapsed_ms", "index", "issued", "machine_bytes", "machine_version", "now_ms", "principal", "role", "session",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self.index = 0  # of the log entry
@@ -35,6 +37,7 @@ class ApplyContext:
         self.elapsed_ms = 0  # time for which the group has run with a leader; use it for durations
         self.principal = ""  # the authenticated sender
         self.role = 0  # of the principal
+        self.issued = 0  # when the principal's credential was issued, in seconds since 1970; 0 without one
         self.session = 0  # of the batch, or 0
         self.machine_version = 1  # the active version of the rules
         self.machine_bytes = 0  # limit on the memory for the machine's state, the same on every member

@@ -42,9 +42,10 @@ async def test_a_first_order_over_fix(reader: Reader) -> None:
     await reader.follow(page.replace(" --fix\n", f" --fix --fix-port {port}\n"))
 
 
-async def test_the_first_day_of_a_venue(reader: Reader) -> None:
+async def test_the_first_day_of_a_venue(reader: Reader, tmp_path: Path) -> None:
     noon = f"Etc/GMT{datetime.now(UTC).hour - 12:+}"  # no day ends in this zone during the test
     await reader.follow(read("docs/venue/run.md").replace("Europe/Berlin", noon))
+    assert await asyncio.to_thread(lambda: [file for file in tmp_path.iterdir() if file.stat().st_mode & 0o77]) == []
 
 
 async def test_the_recipe_for_tls_and_tokens(reader: Reader) -> None:
@@ -72,7 +73,9 @@ async def test_order_types_and_their_exports(reader: Reader, tmp_path: Path, mon
 def check_exports(archive: str) -> None:
     export = ("archive", "export", archive, "--public-key", PUBLIC_KEY)
     assert run(*export, "--audit", "--output", "audit").exit_code == 0
-    audit = [record for record in json_lines(Path("audit")) if record.get("trader") == "bob"]
+    of_bob = [record for record in json_lines(Path("audit")) if record.get("trader") == "bob"]
+    audit = [record for record in of_bob if not record["event"].startswith("order_")]
+    assert len(audit) < len(of_bob)
     expected = ["transferred", "timer_set", "timer_set", "suspended", "cancelled_all", "reinstated"]
     assert [(record["principal"], record["event"]) for record in audit] == [("admin", name) for name in expected]
     assert run(*export, "--format", "parquet", "--output", "events").exit_code == 0

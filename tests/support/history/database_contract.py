@@ -137,7 +137,9 @@ async def test_a_rewind_restores_the_earlier_content(database: Database, log: Lo
     await write(database, log.batch())
     await database.write(writer.rewind, "one", "two", 120)
     rewound = await database.read(content)
-    assert rewound | {"lost_trades": set()} == await content_after(log.batch(1, 120), tmp_path, "two")
+    assert rewound | {"lost_trades": set(), "lost_audit_trail": set()} == await content_after(
+        log.batch(1, 120), tmp_path, "two"
+    )
     lost = {("one", *fill["sequence"]) for fill in log.fills() if fill["sequence"][0] > 120}
     assert {row[:3] for row in rewound["lost_trades"]} == lost != set()
     with pytest.raises(reader.Behind):

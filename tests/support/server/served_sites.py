@@ -62,7 +62,9 @@ class Sites:
 
     async def serve(self, group: GroupMember, archiver: Archiver | None, access: Access | None = None) -> CheckedClient:
         """Serve a member as a node with this archiver would."""
-        http = await CheckedClient.open(client_application(group.setup.runtime, group, access=access, archiver=archiver))
+        http = await CheckedClient.open(
+            client_application(group.setup.runtime, group, access=access, archiver=archiver)
+        )
         self._stack.push_async_callback(http.close)
         return http
 

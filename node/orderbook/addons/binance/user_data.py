@@ -107,7 +107,7 @@ class _Follower:
             await feed.when().subscribed()
             self.is_subscribed.set()
             async for event in feed:
-                if self._trader in traders_of(event.fields):  # without authentication, the feed has those of all
+                if self._trader in traders_of(event.fields):  # the feed also has the public events of others
                     self._time_ms = event.time_ms or 0
                     await self._publish(event.typed)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 import aiohttp
@@ -28,8 +28,8 @@ class UnsuitableGroup(Exception):
 class Issuer:
     """Creates tokens, and renews them after half of their lifetime. Call ``load`` first."""
 
-    def __init__(self, runtime: Runtime, audience: str) -> None:
-        self._runtime = runtime
+    def __init__(self, wall_ms: Callable[[], int], audience: str) -> None:
+        self._wall_ms = wall_ms
         self._audience = audience
         self._issued: dict[str | None, tuple[str, float]] = {}
 
@@ -43,19 +43,28 @@ class Issuer:
         self._issued.pop(trader, None)
 
     def token(self, trader: str | None) -> str:
-        now = self._runtime.wall_ms() / 1000
+        now = self._wall_ms() / 1000
         if trader not in self._issued or not 0 <= now - self._issued[trader][1] < TOKEN_SECONDS / 2:
             subject, role = trader or OBSERVER, "observer" if trader in (None, STREAM_OBSERVER) else "trader"
             self._issued[trader] = tokens.mint(self._key, subject, role, self._audience, TOKEN_SECONDS, now), now
         return self._issued[trader][0]
 
 
-class Access:
-    """Clients of the group for each trader; the trader None is the observer.
+def credentials_of(trader: str | None, trust: ClientCredentials, issuer: Issuer | None) -> ClientCredentials:
+    """Return the credentials with which a program acts as a trader, and not as an admin, whose orders are audited.
 
-    Without an ``issuer``, the group has no authentication and every client is an admin. Requests therefore always name
-    their trader.
+    Without an ``issuer``, the group has no authentication, and accepts the name in an unsigned token.
     """
+    if issuer is not None:
+        return trust.with_token(partial(issuer.token, trader), partial(issuer.forget, trader))
+    if trader is None or trader == STREAM_OBSERVER:
+        return trust
+    token = tokens.unsigned(trader, "trader")
+    return trust.with_token(lambda: token, lambda: None)
+
+
+class Access:
+    """Clients of the group for each trader; the trader None is the observer."""
 
     def __init__(
         self,
@@ -81,12 +90,9 @@ class Access:
         return self._clients[trader]
 
     def new_client(self, trader: str | None) -> AsyncClient:
-        trust, issuer = self._trust, self._issuer
-        if issuer is not None:
-            trust = trust.with_token(partial(issuer.token, trader), partial(issuer.forget, trader))
         return AsyncClient(
             self.runtime.random.sample(self._nodes, len(self._nodes)),  # spreads the traders over the nodes
-            credentials=trust,
+            credentials=credentials_of(trader, self._trust, self._issuer),
             timeout=self.timeout,
             attempt_timeout=ATTEMPT_SECONDS,
             http=self._http,

@@ -233,3 +233,16 @@ class Keys:
 
     def with_listen_key(self, listen_key: str) -> ApiKey | None:
         return self._by_listen_key.get(listen_key)
+
+    def changes_since(self, earlier: Keys) -> Iterator[tuple[str, dict[str, str]]]:
+        """Yield "added", "changed" or "removed" for each key that differs, with fields for a log. None is secret."""
+        for name, key in (earlier._by_name | self._by_name).items():
+            old, fields = earlier.named(name), {"id": key.id, "trader": key.trader}
+            if old is None:
+                yield "added", fields
+            elif self.named(name) is None:
+                yield "removed", fields
+            elif old != key:
+                before, after = msgspec.structs.asdict(old), msgspec.structs.asdict(key)
+                changed = [field for field in before | after if before.get(field) != after.get(field)]
+                yield "changed", fields | {"old_trader": old.trader, "changed": ",".join(changed)}

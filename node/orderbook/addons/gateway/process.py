@@ -181,7 +181,7 @@ class GatewayProcess(ABC):
         try:
             self._load_keys(self._read_keys())
         except OSError as error:
-            self.keys = Keys()
+            self._use_keys(Keys())
             self._report(str(file), f"{file}: {error.strerror}; no API key works")
 
     def _read_keys(self) -> bytes:
@@ -198,17 +198,23 @@ class GatewayProcess(ABC):
     def _load_keys(self, content: bytes) -> None:
         file = self._settings.keys
         if content != self.keys.content:
-            self.keys = Keys(content)
+            self._use_keys(Keys(content))
             logger.info("loaded %s", file)
         problems = self.keys.problems
         self._report(
             str(file), f"{file}: {problems[0]}; invalid lines are ignored: {len(problems)}" if problems else ""
         )
 
+    def _use_keys(self, keys: Keys) -> None:
+        """Log each change, because a key gives access to an account, and the audit trail of the group can't see it."""
+        for change, fields in keys.changes_since(self.keys):
+            logger.info("%s a key", change, extra={"fields": fields})
+        self.keys = keys
+
     def _new_issuer(self) -> Issuer | None:
         if self._settings.signing_key is None:
             return None
-        issuer = Issuer(self._runtime, self._settings.audience)
+        issuer = Issuer(self._runtime.wall_ms, self._settings.audience)
         self._files.append(_Watched(issuer.load, self._settings.signing_key))
         return issuer
 

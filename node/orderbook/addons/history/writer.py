@@ -43,6 +43,7 @@ from orderbook.protocol.candles import DAY, END_OF_TIME, MINUTE, SECOND, STORED,
 from raftgroup.state_machine import RawEvent
 
 EXPIRY_BYTES = 100_000  # of the stored events that a transaction of ``expire`` deletes
+_AUDITED_WITH_ORDERS = ("order_placed", "order_amended", "order_cancelled", "cancelled_all", "timer_set")
 
 
 def prepare(connection: Connection) -> Position:
@@ -171,7 +172,7 @@ def make_room(connection: Connection, wanted_bytes: int) -> bool:
     """Delete some of the oldest entries as ``expire`` does, if SQLite uses more than this. Return whether it did.
 
     Whole seconds are deleted, but never the newest one. A deleted minute also loses its candles of single seconds.
-    The audit records of mass cancels and timers go with the orders, since a bot with the role admin adds them all day.
+    The audit records of orders, mass cancels and timers go with them: a bot with the role admin adds them all day.
     """
     position = _lock(connection)
     if used_bytes(connection) <= wanted_bytes:
@@ -180,7 +181,7 @@ def make_room(connection: Connection, wanted_bytes: int) -> bool:
     before_ms = max(position.kept_from_ms, min(oldest_ms + SECOND, last_time_ms(connection)) // SECOND * SECOND)
     if not _delete_before(connection, position, before_ms):
         return False
-    of_orders = AUDIT.c.event.concat("").in_(["cancelled_all", "timer_set"])  # so SQLite uses the index of the time
+    of_orders = AUDIT.c.event.concat("").in_(_AUDITED_WITH_ORDERS)  # so SQLite uses the index of the time
     connection.execute(AUDIT.delete().where(AUDIT.c.time_ms.between(position.kept_from_ms, before_ms - 1), of_orders))
     _merge_seconds(connection, position.kept_from_ms // MINUTE * MINUTE, before_ms // MINUTE * MINUTE)
     return True

@@ -1,7 +1,7 @@
 """A client for each simulated trader, so that the group sees traders and not an administrator.
 
-The audit trail has each mass cancel and each deposit of an administrator. Simulated traders would add several records a
-second. Only a group without authentication lets a client choose its name and role, so only there can this be used.
+The audit trail has each order that an administrator sends for another trader, so simulated traders would fill it. They
+get their tokens in the same way as the traders of a gateway.
 """
 
 from __future__ import annotations
@@ -9,8 +9,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from decimal import Decimal
+from functools import partial
 from itertools import groupby
 
+from orderbook.addons.gateway.access import Issuer, credentials_of
 from orderbook.addons.population.traders import Decision
 from orderbook.book import CommandResult, PlaceOrder
 from orderbook.client.async_client import AsyncClient
@@ -22,15 +24,19 @@ WALLET = "sim-wallet"
 
 
 class OwnClients:
-    """Sends each command in the name of its trader, and deposits in the name of a wallet."""
+    """Sends each command in the name of its trader.
 
-    def __init__(self, nodes: Sequence[str], trust: ClientCredentials, timeout: float) -> None:
-        self._nodes, self._trust, self._timeout = nodes, trust, timeout
+    A group with tokens needs an ``issuer``, which signs only for traders, so ``admin`` makes the deposits there. In
+    other groups, a wallet makes them.
+    """
+
+    def __init__(self, admin: AsyncClient, trust: ClientCredentials, issuer: Issuer | None, timeout: float) -> None:
+        self._admin, self._trust, self._issuer, self._timeout = admin, trust, issuer, timeout
         self._clients: dict[str, AsyncClient] = {}
 
     async def execute_many(self, commands: Sequence[Decision], /) -> list[CommandResult[int]]:
         """Execute the commands of all traders at the same time. Raises the first error, after all have ended."""
-        sending = (self._client(name, "trader").execute_many(list(own)) for name, own in groupby(commands, _trader_of))
+        sending = (self._client(name).execute_many(list(own)) for name, own in groupby(commands, _trader_of))
         results = []
         for answer in await asyncio.gather(*sending, return_exceptions=True):
             if isinstance(answer, BaseException):
@@ -39,18 +45,20 @@ class OwnClients:
         return results
 
     async def deposit(self, trader: str, amount: Decimal, asset: str, /) -> None:
-        await self._client(WALLET, "wallet").deposit(trader, amount, asset)
+        await (self._admin if self._issuer else self._client(WALLET)).deposit(trader, amount, asset)
 
     async def aclose(self) -> None:
         """Close all clients. This cancels their orders."""
         await asyncio.gather(*(client.close() for client in self._clients.values()))
 
-    def _client(self, name: str, role: str) -> AsyncClient:
+    def _client(self, name: str) -> AsyncClient:
         if name not in self._clients:
-            token = unsigned(name, role)
-            credentials = self._trust.with_token(lambda: token, lambda: None)
+            if name == WALLET:
+                credentials = self._trust.with_token(partial(unsigned, WALLET, "wallet"), lambda: None)
+            else:
+                credentials = credentials_of(name, self._trust, self._issuer)
             self._clients[name] = AsyncClient(
-                self._nodes, credentials=credentials, timeout=self._timeout, cancel_on_disconnect=True
+                self._admin.nodes, credentials=credentials, timeout=self._timeout, cancel_on_disconnect=True
             )
         return self._clients[name]
 

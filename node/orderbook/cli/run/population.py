@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import signal
+import time
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
 from functools import partial
 from itertools import count
+from pathlib import Path
 from typing import Annotated
 
 import typer
 
+from orderbook.addons.gateway.access import Issuer
 from orderbook.addons.population.own_clients import MAX_CLIENTS, OwnClients
 from orderbook.addons.population.run import PopulationRun, Sender
 from orderbook.addons.population.traders import MIN_TRADERS
@@ -29,24 +32,28 @@ def population(
     ] = None,
     rate: Annotated[float, typer.Option(help="Steps per second; each trader decides once a step.", min=0.01)] = 5.0,
     steps: Annotated[int | None, typer.Option(help="Stop after this many steps.", min=1)] = None,
+    signing_key: Annotated[Path | None, typer.Option(help="Private key (PEM) that signs the traders' tokens.")] = None,
+    audience: Annotated[str, typer.Option(help="The nodes' setting auth.audience.")] = "orderbook",
     node: Nodes = DEFAULT_NODES,
     timeout: Timeout = 60.0,
 ) -> None:
     """Run simulated market makers, noise traders and a trend follower.
 
     It needs the role admin. With accounts, it deposits money for them, so never run it on a real market. Ctrl-C stops
-    it and cancels their orders. If the group checks tokens, the audit trail has their deposits and mass cancels.
+    it and cancels their orders. If the group checks tokens, give it --signing-key. Otherwise it sends their orders as
+    the admin, and the audit trail has each of them.
 
     Exit codes: 0 stopped, 1 rejected, 2 invalid arguments, 3 unavailable at the start, 4 failed after a deposit.
 
     Example: orderbook population --seed 7 --traders 50
     """
+    issuer = None if signing_key is None else _issuer(signing_key, audience)
 
     async def job(client: AsyncClient) -> PopulationRun:
         await _wait_for_a_pair(client)
-        if (await client.request("GET", "/v1/group", {"consistency": "weak"}))["auth"] == "tokens":
+        if not issuer and (await client.request("GET", "/v1/group", {"consistency": "weak"}))["auth"] == "tokens":
             return await simulate(client, client)
-        async with aclosing(OwnClients(client.nodes, used_credentials(), timeout)) as own_clients:
+        async with aclosing(OwnClients(client, used_credentials(), issuer, timeout)) as own_clients:
             return await simulate(client, own_clients)
 
     async def simulate(client: AsyncClient, sender: Sender) -> PopulationRun:
@@ -63,6 +70,15 @@ def population(
     done = run(node, job, timeout=timeout, cancel_on_disconnect=True)
     problems = "".join(f", {number} {problem}" for problem, number in done.problems.items())
     typer.echo(f"{done.accepted} orders, {done.fills} fills{problems}")
+
+
+def _issuer(signing_key: Path, audience: str) -> Issuer:
+    issuer = Issuer(lambda: int(time.time() * 1000), audience)
+    try:
+        issuer.load(signing_key.read_text())
+    except (OSError, ValueError) as error:
+        raise typer.BadParameter(f"{signing_key}: {getattr(error, 'strerror', None) or error}") from error
+    return issuer
 
 
 async def _wait_for_a_pair(client: AsyncClient) -> None:

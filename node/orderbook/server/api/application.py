@@ -139,14 +139,17 @@ def _enforce_revocations(group: GroupMember, access: TokenAccess, sockets: Clien
     """Reject the tokens that are revoked or of closed accounts. Their streams end before they get a later event."""
     checked = (0, 0)
 
+    def book() -> OrderBook:
+        return cast("OrderBook", group.machine)  # a snapshot replaces it
+
     def check(_applied: object = None) -> None:
         nonlocal checked
-        if (version := cast("OrderBook", group.machine).access_version) != checked:
+        if (version := book().access_version) != checked:
             checked = version
             sockets.check_grants()
 
-    access.valid_from = lambda name: group.machine.valid_from(name)  # a snapshot replaces the machine
-    access.is_closed = lambda name: cast("OrderBook", group.machine).is_closed(name)
+    access.valid_from = lambda name: book().valid_from(name)
+    access.is_closed = lambda name: book().is_closed(name)
     group.on_applied.append(check)
     group.on_change.append(check)  # a snapshot may have replaced the state
 

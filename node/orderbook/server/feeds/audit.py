@@ -3,17 +3,20 @@
 Feeds, and so the history, and ``archive export --audit`` all get their records here. The records of an entry depend
 only on the log, so they are equal on every node and in every replay.
 
-The transfers of a wallet are left out. They are routine and can be millions, and each names its author anyway.
+The transfers of a wallet are left out. They are routine and can be millions, and each names its author anyway. Orders
+are left out too, unless an admin sends them for another trader: no event of an order names its sender.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
+from itertools import groupby, pairwise
 from operator import itemgetter
 from typing import Any
 
 from orderbook.book import EventKind, to_json
+from orderbook.book.messages.raw_events import KIND, OFFSET
 from orderbook.protocol.feed_frames import Audited
 from raftgroup.lowlevel.archive import time_text
 from raftgroup.lowlevel.client import CLIENT_TYPES, EntryType
@@ -52,8 +55,14 @@ _AUDITED_IF_NEW = {
 }
 _AUDITED_IF_BY_ADMIN = {EventKind.CANCELLED_ALL, EventKind.TIMER_SET, EventKind.TRANSFERRED}
 _KINDS = _AUDITED | _AUDITED_IF_NEW | _AUDITED_IF_BY_ADMIN
+_RESULTS_OF_A_CANCEL = {EventKind.CANCELLED, EventKind.REPORT, EventKind.MAILBOX_CHANGED}
+_ORDER_EVENTS = {
+    EventKind.ACCEPTED: "order_placed",
+    EventKind.AMENDED: "order_amended",
+    EventKind.CANCELLED: "order_cancelled",
+}
 EVENTS = (
-    *sorted(kind.name.lower() for kind in _KINDS),
+    *sorted([*(kind.name.lower() for kind in _KINDS), *_ORDER_EVENTS.values()]),
     "archive_abandoned", "archive_moved", "demoted", "interrupted", "log_time_set_back", "members_change_requested",
     "members_changed", "promoted", "recovered", "restored", "settings_changed", "undemoted", "version_raised",
 )  # fmt: skip
@@ -64,17 +73,50 @@ def audited(
 ) -> Iterator[Audited]:
     """Yield the records of an entry. The changes of the group get the ordinals after those of the events."""
     senders = senders or ()
-    for ordinal, event in enumerate(events):
-        if event[0] not in _KINDS:
-            continue
-        count = bisect_right(senders, ordinal, key=itemgetter(0)) if event[1] >= 0 else 0
-        _, principal, role = senders[count - 1] if count else (0, "", None)
-        if event[0] not in _AUDITED_IF_BY_ADMIN or role == Role.ADMIN:
-            detail = to_json(event)
-            if event[0] not in _AUDITED_IF_NEW or detail["is_new"]:
-                yield Audited(ordinal, principal, detail.pop("event"), detail)
+    records = [*_changes_of_book(events, senders), *_orders_for_others(events, senders)]
+    yield from sorted(records, key=itemgetter(0))
     for ordinal, change in enumerate(changes, len(events)):
         yield Audited(ordinal, *change)
+
+
+def _changes_of_book(events: Sequence[RawEvent], senders: Sequence[Sender]) -> Iterator[Audited]:
+    for ordinal, event in enumerate(events):
+        if event[KIND] not in _KINDS:
+            continue
+        count = bisect_right(senders, ordinal, key=itemgetter(0)) if event[OFFSET] >= 0 else 0
+        _, principal, role = senders[count - 1] if count else (0, "", None)
+        if event[KIND] not in _AUDITED_IF_BY_ADMIN or role == Role.ADMIN:
+            detail = to_json(event)
+            if event[KIND] not in _AUDITED_IF_NEW or detail["is_new"]:
+                yield Audited(ordinal, principal, detail.pop("event"), detail)
+
+
+def _orders_for_others(events: Sequence[RawEvent], senders: Sequence[Sender]) -> Iterator[Audited]:
+    """Yield a record for each order that an admin has placed, amended or cancelled for another trader."""
+    if not any(role == Role.ADMIN for _, _, role in senders):
+        return
+    numbered = list(enumerate(events))
+    for (start, principal, role), (end, _, _) in pairwise([*senders, (len(numbered), "", 0)]):
+        requested = [each for each in numbered[start:end] if each[1][OFFSET] >= 0] if role == Role.ADMIN else []
+        for _, of_command in groupby(requested, lambda each: each[1][OFFSET]):
+            for ordinal, event in _direct_results(list(of_command)):
+                detail = to_json(event)
+                del detail["event"]
+                if detail["trader"] != principal:
+                    yield Audited(ordinal, principal, _ORDER_EVENTS[event[KIND]], detail)
+
+
+def _direct_results(events: list[tuple[int, RawEvent]]) -> list[tuple[int, RawEvent]]:
+    """Return the events of a command that are about the orders which it names, with their ordinals.
+
+    A command also cancels other orders, for example to prevent a self-trade or in a mass cancel. So ``cancelled``
+    counts only if the command has no other effect, and then only the first: a second one is that of a linked order.
+    """
+    if changes := [each for each in events if each[1][KIND] in (EventKind.ACCEPTED, EventKind.AMENDED)]:
+        return changes
+    if all(event[KIND] in _RESULTS_OF_A_CANCEL for _, event in events):
+        return [each for each in events if each[1][KIND] == EventKind.CANCELLED][:1]
+    return []
 
 
 class Trail:

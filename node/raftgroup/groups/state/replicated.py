@@ -64,7 +64,7 @@ KEPT_CHECKS = 16
 _WRITER = Role.WRITER
 _SET_MACHINE_VERSION = EntryType.SET_MACHINE_VERSION
 
-Sender = tuple[int, str, int]  # the ordinal at which the events of a proposal begin, its principal and its role
+Sender = tuple[int, str, int]  # the ordinal at which the events of a request begin, its principal and its role
 
 
 class Applied(Struct, gc=False):
@@ -77,7 +77,7 @@ class Applied(Struct, gc=False):
     proposals: Sequence[Proposal] = ()
     metadata: dict[str, str] | None = None  # the trace context
     closed: tuple[int, ...] = ()  # ids of the sessions that ended
-    senders: list[Sender] | None = None  # from the first proposal on that is not a writer's
+    senders: list[Sender] | None = None  # from the first request on that is not a writer's
 
 
 class CheckResult(NamedTuple):
@@ -209,11 +209,11 @@ class ReplicatedState:
         for proposal in entry.proposals:
             context.principal = proposal.principal
             context.role = role = proposal.role
-            if role != _WRITER or entry.senders:
-                entry.senders = senders = entry.senders or []
-                senders.append((self._event_count, proposal.principal, role))
             for request in proposal.requests:
-                context.session = request.session
+                if role != _WRITER or entry.senders:
+                    entry.senders = senders = entry.senders or []
+                    senders.append((self._event_count, proposal.principal, role))
+                context.session, context.issued = request.session, request.issued
                 if request.issued and request.issued < valid_from(proposal.principal):
                     yield self._result(Outcome.REVOKED)
                 elif role in READ_ONLY or (request.type in _FOR_ADMINS and role != Role.ADMIN):

@@ -220,13 +220,18 @@ def test_failures_of_the_group_tell_whether_a_retry_is_safe(error: GroupError, s
     assert "node-1" not in str(found.document())
 
 
+def test_the_key_of_a_closed_account_is_rejected() -> None:
+    found = errors.translate(ApiRejected(403, {"code": "forbidden", "reason": "account_closed"}))
+    assert (found.status, found.code) == (401, errors.Code.KEY_REJECTED)
+
+
 def test_the_translated_reasons_exist() -> None:
     assert {*errors._FILTERS, *errors._REJECTIONS} <= {reason.name.lower() for reason in RejectReason}
 
 
 def test_tokens_are_renewed_before_they_expire_and_after_a_new_signing_key() -> None:
     runtime, old, new = Mock(), Minter(), Minter()
-    issuer = Issuer(runtime, old.audience)
+    issuer = Issuer(runtime.wall_ms, old.audience)
     issuer.load(old.key.text())
     for now in range(0, 3600, 100):
         runtime.wall_ms.return_value = now * 1000

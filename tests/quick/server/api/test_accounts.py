@@ -15,8 +15,10 @@ from orderbook.book import OrderBook, to_json
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedFrameKind, unpack_feed_frame
 from orderbook.server.api.application import client_application
 from orderbook.server.feeds.publisher import Feeds
+from raftgroup.roles import Role
 from support.cli.run import run
 from support.groups.members import PAIR, SECONDS, Members
+from support.process.processes import command as run_command
 from support.server.http_client import CheckedClient
 from support.server.tokens import Minter
 from support.waiting import until
@@ -116,6 +118,17 @@ async def test_traders_reach_only_their_own_orders_and_accounts(venue: Venue) ->
         for name, status in (("alice", 200), ("root", 200), ("olga", 200), ("bob", 403), ("eve", 403)):
             await venue.call(name, f"GET {path}trader=alice", expect=status)
     await venue.call("bob", "GET streams/events?trader=alice", expect=403)
+
+
+async def test_simulated_traders_with_a_signing_key_act_in_their_own_names(venue: Venue, tmp_path: Path) -> None:
+    (tmp_path / "key.pem").write_text(MINTER.key.text())
+    roles: dict[str, int] = {}
+    venue.group.on_applied.append(lambda applied: roles.update({one.principal: one.role for one in applied.proposals}))
+    options = ("--node", venue.http.client.make_url(""), "--token", MINTER.token("admin", "root"))
+    signing = ("--signing-key", tmp_path / "key.pem", "--audience", MINTER.audience)
+    result = await run_command("population", "--traders", 3, "--steps", 1, *options, *signing)
+    assert result.code == 0, result.err
+    assert {role for name, role in roles.items() if name.startswith("sim-")} == {Role.WRITER}
 
 
 async def test_a_command_asks_before_it_credits_an_unknown_name(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
