@@ -270,7 +270,7 @@ async def propose(replica: Replica, kind: EntryType, body: bytes = b"", principa
 
     def done(result: Result | None, error: GroupError | None) -> None:
         if result is not None and result.outcome is Outcome.REVOKED:
-            result, error = None, RequestRejected(result.outcome)
+            result, error = None, RequestRejected(Outcome.REVOKED)
         if not future.done():
             future.set_result(result.log_index if result is not None else error or GroupError())
 
