@@ -20,7 +20,17 @@ from dataclasses import replace
 from typing import Any
 
 from orderbook.book.messages.codec import encode_commands, holds_commands
-from orderbook.book.messages.commands import Command, DefineAsset, DefinePair, EnableAccounts, PairSpec, Revoke, Suspend
+from orderbook.book.messages.commands import (
+    CloseAccount,
+    Command,
+    DefineAsset,
+    DefinePair,
+    EnableAccounts,
+    OpenAccount,
+    PairSpec,
+    Revoke,
+    Suspend,
+)
 from orderbook.book.messages.constants import NEVER, VERSION
 from orderbook.book.messages.queries import OpenOrders, Statistics, Traders
 from orderbook.book.messages.raw_events import typed
@@ -39,6 +49,8 @@ from orderbook.book.state.restrictions import Revocations
 from raftgroup.state_machine import ApplyContext, RawEvent
 
 _RELEASED_PER_SLICE = 2_000
+
+Restriction = Revoke | Suspend | OpenAccount | CloseAccount
 
 
 class OrderBook:
@@ -161,18 +173,22 @@ class OrderBook:
     def restrictions_since(self, earlier: OrderBook) -> list[bytes]:
         return [encode_commands([command]) for command in self.lost_restrictions(earlier)]
 
-    def lost_restrictions(self, earlier: OrderBook) -> list[Revoke | Suspend]:
+    def lost_restrictions(self, earlier: OrderBook) -> list[Restriction]:
         """Return the commands that give the book ``earlier`` the revocations, suspensions and freezes of this one.
 
-        They only add restrictions. A suspension or a freeze that has ended since ``earlier`` stays in force there.
+        They only add restrictions. A suspension or a freeze that has ended since ``earlier`` stays in force there. A
+        closed name whose account ``earlier`` lacks is closed there too, so that another person cannot get the name.
         """
         book, old = self._book, earlier._book
         revoked = [name for name, since in book.revocations.by_name.items() if since > old.revocations.valid_from(name)]
-        commands: list[Revoke | Suspend] = [Revoke(name) for name in sorted(revoked)]
+        commands: list[Restriction] = [Revoke(name) for name in sorted(revoked)]
         for trader, suspension in sorted(book.suspensions.by_trader.items()):
             adds_freeze = suspension.freeze_withdrawals and not old.suspensions.is_frozen(trader)
             if adds_freeze or trader not in old.suspensions.by_trader:
                 commands.append(Suspend(trader, reason=suspension.reason, freeze_withdrawals=adds_freeze))
+        for name in sorted(name for name, trader in book.traders.items() if trader.is_closed):
+            if not old.trader_named(name).has_account and not earlier.is_closed(name):
+                commands += [OpenAccount(name), CloseAccount(name)]
         return commands
 
     def query(self, query: Any) -> Any:

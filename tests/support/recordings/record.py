@@ -117,6 +117,8 @@ async def _trade(client: AsyncClient, name: str) -> None:
     await client.configure(limits={"trader": "carol", "max_open_orders": len(name)})
     await client.suspend("carol", reason=name)
     await client.revoke(name)
+    await client.open_account(f"closed {name}")
+    await client.close_account(f"closed {name}")
 
 
 async def _record(directory: Path) -> dict[str, Any]:

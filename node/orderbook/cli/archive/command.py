@@ -16,7 +16,7 @@ from typing import Annotated, Any, NamedTuple, TypeVar
 import typer
 from msgspec.structs import asdict
 
-from orderbook.book import Assets, OrderBook, OrderCount, Pairs, Revoke
+from orderbook.book import Assets, CloseAccount, OrderBook, OrderCount, Pairs, Revoke, Suspend
 from orderbook.cli.archive import control, records
 from orderbook.cli.archive import export as exporting
 from orderbook.cli.archive.keys import KEY_SOURCES, ensure_signing_key
@@ -222,12 +222,15 @@ async def _later_restrictions(
     await newest.advance(catalog)
     last = newest.proven.machine if newest.proven is not None and newest.proven.index > state.index else state.machine
     assert isinstance(last, OrderBook) and isinstance(state.machine, OrderBook)
-    return [
-        {"name": each.name, "restriction": "tokens revoked"}
-        if isinstance(each, Revoke)
-        else {"name": each.trader, "restriction": "suspended and frozen" if each.freeze_withdrawals else "suspended"}
-        for each in last.lost_restrictions(state.machine)
-    ]
+    listed = []
+    for each in last.lost_restrictions(state.machine):
+        if isinstance(each, Revoke):
+            listed.append((each.name, "tokens revoked"))
+        elif isinstance(each, Suspend):
+            listed.append((each.trader, "suspended and frozen" if each.freeze_withdrawals else "suspended"))
+        elif isinstance(each, CloseAccount):
+            listed.append((each.trader, "closed"))
+    return [{"name": name, "restriction": restriction} for name, restriction in listed]
 
 
 def export(

@@ -116,3 +116,11 @@ def test_the_owner_of_a_mailbox_is_woken_when_its_account_is_closed():
     market.machine.changed_mailboxes.clear()
     market.do(book.CloseAccount("bob"))
     assert market.machine.changed_mailboxes == {("bob", "DESK")}
+
+
+def test_a_restore_does_not_free_the_name_of_an_account_that_was_opened_and_closed_later():
+    market = with_closed_bob()
+    market.do(book.OpenAccount("carol"))
+    earlier = restored(market.machine)
+    market.do(book.CloseAccount("carol"), book.OpenAccount("dan"), book.CloseAccount("dan"))
+    assert market.machine.lost_restrictions(earlier) == [book.OpenAccount("dan"), book.CloseAccount("dan")]
