@@ -654,7 +654,7 @@ spec:
                       rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                   size:
                     description: Size of the volume for SQLite. storage.storageClass and storage.retention also apply to it.
-                      It cannot be reduced below status.historySize.
+                      It cannot be reduced below status.historySize. A million orders take up to 1Gi.
                     default: 4Gi
                     anyOf:
                     - type: integer

@@ -77,7 +77,7 @@ class History(Model):
 
     size: Annotated[Quantity, QuantityFrom("1Gi", "64Ti", "4Gi")] = Quantity("4Gi")
     """Size of the volume for SQLite. storage.storageClass and storage.retention also apply to it. It cannot be
-    reduced below status.historySize."""
+    reduced below status.historySize. A million orders take up to 1Gi."""
 
     replicas: Replicas = 1
     """Number of pods. More than one need PostgreSQL."""

@@ -49,7 +49,7 @@ def _all() -> list[Query]:
 
 def test_each_query_names_metrics_that_are_exported() -> None:
     runtime = Mock(monotonic=lambda: 0)
-    of_history = HistoryMetrics(runtime, Follower(runtime, Mock(), Mock())).collect()
+    of_history = HistoryMetrics(runtime, Follower(runtime, Mock(), Mock()), Mock(free_bytes=0)).collect()
     of_gateway = Gateway(runtime, Mock(), Settings([], Path(os.devnull))).registry.collect()
     known = {sample.name for family in (*of_history, *of_gateway) for sample in family.samples}.union(
         *_exported().values()

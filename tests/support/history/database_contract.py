@@ -332,9 +332,9 @@ async def test_rejections_take_no_space(database: Database) -> None:
     assert await database.write(writer.count_shared_entries, log.entries[:2]) == 2
 
 
-async def expire(database: Database, days: int, wall_ms: int) -> int:
+async def expire(database: Database, days: int, wall_ms: int, log_ms: int = 0) -> int:
     steps = 0
-    while await database.write(writer.expire, days * DAY, wall_ms):
+    while await database.delete(writer.expire, days * DAY, wall_ms, log_ms):
         steps += 1
     return steps
 
@@ -365,6 +365,18 @@ async def test_retention_keeps_what_statements_and_charts_need(
         for page in Page(), Page(start_ms=kept_ms), Page(from_id=old["trade_id"] + 1):
             answer = await ask(database, Fills(page, None, PAIR, trader))
             assert (answer["kept_from_ms"], len(answer["fills"])) == (kept_ms, len(own) - own.index(old) - 1)
+
+
+async def test_retention_follows_the_time_of_the_group_but_keeps_the_last_stored_day(database: Database) -> None:
+    log = Log()
+    for day in range(3):
+        log.context.now_ms = START_MS + day * DAY
+        log.place(None, Side.ASK, 100, 5, "alice")
+    await write(database, log.batch())
+    later_ms = START_MS + 100 * DAY
+    assert await expire(database, 5, later_ms) == await expire(database, 5, START_MS, later_ms) == 0
+    await expire(database, 5, later_ms, later_ms)
+    assert [time_ms for _, time_ms, _ in (await database.read(content))["entries"]] == [START_MS + 2 * DAY]
 
 
 async def test_a_rewind_says_what_retention_has_made_unknown(database: Database) -> None:

@@ -467,6 +467,8 @@ def _history(written: str, applied: str = "100+100x10") -> dict[str, str]:
 
 _HISTORY_BEHIND, _HISTORY_GAP = "OrderBookHistoryBehind", "OrderBookHistoryGap"
 _HISTORY_GAPS = f"orderbook_history_gaps{{{GROUP}}}"
+_VOLUME, _FREE = "OrderBookHistoryVolumeFilling", f"orderbook_history_free_bytes{{{GROUP}}}"
+_RETAINED_DAY = "3000000000-1000000x1439 "  # retention frees at midnight what the day has used
 
 HISTORIES = (
     Case(_HISTORY_BEHIND, "by more than a minute", _history("0+99x10"), "5m", (_group(_HISTORY_BEHIND),)),
@@ -476,6 +478,14 @@ HISTORIES = (
     Case(_HISTORY_GAP, "at its first start", {_HISTORY_GAPS: "1x10"}, "5m", (_group(_HISTORY_GAP),)),
     Case(_HISTORY_GAP, "another after an outage", {_HISTORY_GAPS: "1 _x90 2x10"}, "95m", (_group(_HISTORY_GAP),)),
     Case(_HISTORY_GAP, "an old one after a restart", {_HISTORY_GAPS: "1 _x90 0 1x10"}, "95m"),
+    Case(_VOLUME, "3.9 days are left", {_FREE: "7200000000-1000000x1600"}, "1600m", (_group(_VOLUME),)),
+    Case(_VOLUME, "4.1 days are left", {_FREE: "7500000000-1000000x1600"}, "1600m"),
+    Case(_VOLUME, "a fifth was used on the first day", {_FREE: "4000000000-2000000x440"}, "440m", (_group(_VOLUME),)),
+    Case(_VOLUME, "less was used on the first day", {_FREE: "4000000000-2000000x440"}, "420m"),
+    Case(_VOLUME, "retention keeps up", {_FREE: 2 * _RETAINED_DAY}, "2870m"),
+    Case(_VOLUME, "it has been full for a day", {_FREE: "90000000x1600"}, "1600m", (_group(_VOLUME),)),
+    Case(_VOLUME, "little is left, but the group is idle", {_FREE: "110000000x1600"}, "1600m"),
+    Case(_VOLUME, "it was enlarged", {_FREE: "1000x100 8000000000x10"}, "105m"),
 )
 
 _INVALID_FILE, _KEY_FILE = "OrderBookGatewayFileInvalid", ', file="keys.jsonl"'

@@ -179,6 +179,24 @@ groups:
       summary: The history of {{ $labels.namespace }}/{{ $labels.group }} has a new gap.
       description: Some entries were neither on a node nor in an archive. Their trades and orders are missing.
       runbook_url: docs/platform/runbooks.md#orderbookhistorygap
+  # Retention frees a whole day at once, so the trend is the change since the same time of the day before. On the first
+  # day, it is the change since the start.
+  - alert: OrderBookHistoryVolumeFilling
+    expr: |
+      min by (namespace, group) (orderbook_history_free_bytes) < 4 * (
+        (
+          min by (namespace, group) (orderbook_history_free_bytes offset 1d)
+          or max by (namespace, group) (max_over_time(orderbook_history_free_bytes[1d]))
+        )
+        - min by (namespace, group) (orderbook_history_free_bytes)
+      )
+      or min by (namespace, group) (orderbook_history_free_bytes) < 100e6
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: The volume of the history of {{ $labels.namespace }}/{{ $labels.group }} will be full within 4 days.
+      description: It has {{ $value | humanize1024 }}B left. With a full volume, the history stores no new trades or orders.
+      runbook_url: docs/platform/runbooks.md#orderbookhistoryvolumefilling
   - alert: OrderBookGatewayFileInvalid
     expr: max by (namespace, group, file) (orderbook_gateway_invalid_file) == 1
     for: 1m

@@ -4,6 +4,7 @@
 
 ===============  ================================================================================
 ``records``      how events become trades, orders, candles and transfers; no I/O
+``volume``       how much of its volume a SQLite file may use; no I/O
 ``database``     the tables, and transactions in SQLite and PostgreSQL
 ``views``        the views in decimals for SQL users
 ``writer``       the transactions that write each entry exactly once

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import re
+import shutil
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from functools import cache
+from pathlib import Path
 from typing import Any, TypeVar, TypeVarTuple, get_args, get_type_hints
 
 import msgspec
@@ -17,6 +19,7 @@ from sqlalchemy import Column, Connection, Dialect, Engine, Index, Table, exc
 from sqlalchemy.dialects import postgresql, sqlite
 
 from orderbook.addons.history.records import AuditRecord, Order, Position, Trade, Transfer
+from orderbook.addons.history.volume import LARGE_LOG_BYTES, Space
 from orderbook.installation import missing_extra
 from orderbook.protocol.candles import Candle
 
@@ -25,6 +28,8 @@ CHUNK = 1000  # rows in memory, or parameters of a statement
 READERS = 4  # threads, each with a connection
 READ_SECONDS = 10.0  # ends a query that no index serves
 LOCK_SECONDS = 30  # SQLite waits this long for another writer; PostgreSQL ends a transaction that is idle this long
+TRUNCATE_SECONDS = 0.2  # an attempt to empty SQLite's log waits this long for readers, and so delays new entries
+TRUNCATE_PAUSE_SECONDS = 5.0  # after an attempt that failed
 _SQLITE_SETTINGS = ("journal_mode = WAL", "fullfsync = ON", "temp_store = MEMORY", "cache_size = -16384")
 # A server without power doesn't close its connections. A URL can override these options of libpq.
 _POSTGRESQL_OPTIONS = {
@@ -42,7 +47,8 @@ _POSTGRESQL_SETTINGS = (
     "SELECT set_config('search_path', quote_ident(coalesce(current_schema(), '')), true)"
 )
 _OWN_SCHEMA = "give the role a schema for the history alone; see docs/platform/history.md#postgresql"
-_READ_ONLY = "25006"
+_READ_ONLY, _DISK_FULL = "25006", "53100"
+_MAKE_ROOM = "enlarge the volume, or set a shorter retention; see docs/platform/history.md#size-the-volume"
 _ADVICE = {  # by SQLSTATE
     "42501": f"the role must own the tables of the history, or be able to create them: {_OWN_SCHEMA}",
     "3F000": _OWN_SCHEMA,
@@ -56,6 +62,10 @@ Arguments = TypeVarTuple("Arguments")
 
 class DatabaseError(Exception):
     """The database is unavailable, or its content doesn't allow the change. A write may have been committed."""
+
+
+class DatabaseFull(DatabaseError):
+    """The database has no room for a write."""
 
 
 class _Exact(sql.TypeDecorator[Any]):
@@ -217,23 +227,31 @@ class Database:
     """Runs functions as transactions, in threads. Everything raises DatabaseError.
 
     ``name`` is the path of a SQLite file or the URL of a PostgreSQL database. The first transaction connects.
-    With ``max_bytes``, a write fails if the file would become larger.
+    With ``max_bytes``, a write fails if the file would become larger. ``free_bytes`` is the room for new rows on the
+    volume of a SQLite file, as of the last write.
     """
 
     def __init__(self, name: str, max_bytes: int = 0) -> None:
         if max_bytes and "://" in name:
             raise DatabaseError("only a SQLite file can have a size limit; for PostgreSQL, use --retention-days")
         self.max_bytes = max_bytes
-        self._engine = _postgresql(name) if "://" in name else _sqlite(name, max_bytes)
+        self.free_bytes: int | None = None
+        self._file = None if "://" in name else Path(name)
+        self._truncate_at = 0.0
+        self._engine = _postgresql(name) if self._file is None else _sqlite(name)
         self._writer = ThreadPoolExecutor(1, "history writer")
         self._readers = ThreadPoolExecutor(READERS, "history reader")
 
     async def write(self, job: Callable[[Connection, *Arguments], T], *arguments: *Arguments) -> T:
-        return await asyncio.wrap_future(self._writer.submit(self._transaction, False, job, arguments))
+        return await asyncio.wrap_future(self._writer.submit(self._transaction, job, arguments))
+
+    async def delete(self, job: Callable[[Connection, *Arguments], T], *arguments: *Arguments) -> T:
+        """Like ``write``, for a job that frees space. It may use the reserve of the volume."""
+        return await asyncio.wrap_future(self._writer.submit(self._transaction, job, arguments, deletes=True))
 
     async def read(self, job: Callable[[Connection, *Arguments], T], *arguments: *Arguments) -> T:
         """Run ``job`` on a snapshot of the database."""
-        return await asyncio.wrap_future(self._readers.submit(self._transaction, True, job, arguments))
+        return await asyncio.wrap_future(self._readers.submit(self._transaction, job, arguments, only_reads=True))
 
     def close(self) -> None:
         """Wait for the running transactions, and disconnect."""
@@ -241,10 +259,14 @@ class Database:
             threads.shutdown(cancel_futures=True)
         self._engine.dispose()
 
-    def _transaction(self, only_reads: bool, job: Callable[..., T], arguments: tuple[Any, ...]) -> T:
+    def _transaction(
+        self, job: Callable[..., T], arguments: tuple[Any, ...], *, only_reads: bool = False, deletes: bool = False
+    ) -> T:
         begin = _begin_sqlite if self._engine.name == "sqlite" else _begin_postgresql
         try:
             with self._engine.begin() as connection:
+                if self._file is not None and not only_reads:
+                    self._keep_room(connection, self._file, deletes)
                 begin(connection, only_reads)
                 return job(connection, *arguments)
         except exc.DBAPIError as error:
@@ -252,12 +274,27 @@ class Database:
             if state == _READ_ONLY:
                 self._engine.dispose()  # after a switchover, new connections reach the new primary
             message = " ".join(str(error.orig).partition("\nLINE ")[0].split())
-            if self.max_bytes and getattr(error.orig, "sqlite_errorname", "") == "SQLITE_FULL":
-                message += f"; the file is limited to {self.max_bytes / 1e6:g} MB"
+            if state == _DISK_FULL or getattr(error.orig, "sqlite_errorname", "") == "SQLITE_FULL":
+                advice = f"the file is limited to {self.max_bytes / 1e6:g} MB" if self.max_bytes else _MAKE_ROOM
+                raise DatabaseFull(f"{message}; {advice}") from error
             raise DatabaseError(f"{message}; {_ADVICE[state]}" if state in _ADVICE else message) from error
 
+    def _keep_room(self, connection: Connection, file: Path, deletes: bool) -> None:
+        """Shrink SQLite's log if it is large, and limit the growth of the file in the next transaction."""
+        connection.connection.set_progress_handler(None, 0)  # the deadline of an earlier read
+        space = _measure(connection, file)
+        if space.needs_empty_log or (space.log > LARGE_LOG_BYTES and time.monotonic() >= self._truncate_at):
+            if not _truncate_log(connection):
+                self._truncate_at = time.monotonic() + TRUNCATE_PAUSE_SECONDS
+            space = _measure(connection, file)
+        self.free_bytes = space.free
+        if space.needs_empty_log:
+            raise DatabaseError("the volume is nearly full, and a long read keeps SQLite from emptying its log")
+        largest = min(space.largest_file(deletes), self.max_bytes or space.volume)
+        connection.exec_driver_sql(f"PRAGMA max_page_count = {max(1, largest // _pragma(connection, 'page_size'))}")
 
-def _sqlite(path: str, max_bytes: int) -> Engine:
+
+def _sqlite(path: str) -> Engine:
     engine = sql.create_engine(sql.URL.create("sqlite", database=path), connect_args={"timeout": LOCK_SECONDS})
 
     @sql.event.listens_for(engine, "connect")
@@ -265,20 +302,47 @@ def _sqlite(path: str, max_bytes: int) -> Engine:
         connection.isolation_level = None  # sqlite3 would begin a transaction only at its first write
         for setting in _SQLITE_SETTINGS:
             connection.execute(f"PRAGMA {setting}")
-        if max_bytes:
-            [page_bytes] = connection.execute("PRAGMA page_size").fetchone()
-            connection.execute(f"PRAGMA max_page_count = {max_bytes // page_bytes}")
 
     return engine
 
 
 def used_bytes(connection: Connection) -> int:
     """Return the size of a SQLite file without its free pages."""
-    pages, free, page_bytes = (
-        connection.exec_driver_sql(f"PRAGMA {name}").scalar_one()
-        for name in ("page_count", "freelist_count", "page_size")
-    )
-    return int((pages - free) * page_bytes)
+    pages, free_pages = _page_bytes(connection)
+    return pages - free_pages
+
+
+def _page_bytes(connection: Connection) -> tuple[int, int]:
+    """Return the size of all pages, and that of the free ones."""
+    pages, free, size = (_pragma(connection, name) for name in ("page_count", "freelist_count", "page_size"))
+    return pages * size, free * size
+
+
+def _pragma(connection: Connection, text: str) -> int:
+    """Return the first value that a pragma returns."""
+    return int(connection.exec_driver_sql(f"PRAGMA {text}").scalar_one())
+
+
+def _measure(connection: Connection, file: Path) -> Space:
+    pages = _page_bytes(connection)  # this read creates the log
+    try:
+        file = file.resolve()  # the log is beside the target of a link
+        volume = shutil.disk_usage(file.parent)
+        return Space(volume.total, volume.free, file.stat().st_size, Path(f"{file}-wal").stat().st_size, *pages)
+    except OSError as error:
+        raise DatabaseError(f"can't measure the free space: {error}") from error
+
+
+def _truncate_log(connection: Connection) -> bool:
+    """Copy the log into the file and empty it. Return False if a reader still needs it.
+
+    SQLite's own checkpoints never shrink the log. While reads overlap, they can't even reuse it, since they don't wait.
+    """
+    _pragma(connection, f"busy_timeout = {TRUNCATE_SECONDS * 1000:.0f}")
+    try:
+        return not _pragma(connection, "wal_checkpoint(TRUNCATE)")
+    finally:
+        _pragma(connection, f"busy_timeout = {LOCK_SECONDS * 1000}")
 
 
 def _begin_sqlite(connection: Connection, only_reads: bool) -> None:

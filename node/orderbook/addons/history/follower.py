@@ -15,10 +15,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Callable
 from contextlib import aclosing
+from typing import Any
 
 from orderbook.addons.history import writer
-from orderbook.addons.history.database import Database, DatabaseError
+from orderbook.addons.history.database import Database, DatabaseError, DatabaseFull
 from orderbook.addons.history.records import Batch, Position, stored_events
 from orderbook.addons.history.source import Source
 from orderbook.book import Assets, Fills, Pairs
@@ -52,6 +54,7 @@ class Follower:
         self._database = database
         self._retention_ms = retention_ms
         self._expire_at = 0.0
+        self._log_ms = 0  # of the group, when the follower last started
         self._backoff = Backoff(runtime.random, first=0.1, longest=5.0)
 
     async def run(self) -> None:
@@ -76,15 +79,16 @@ class Follower:
         self.position = await self._database.write(writer.prepare)
         status = await self._status()
         incarnation = status.incarnation
+        self._log_ms = status.log_time_ms if self.position.incarnation == incarnation else 0  # a rewind needs old rows
         if self.position.incarnation != incarnation:
             await self._change_incarnation(status)
         if status.origin is not None and status.origin.index == self.position.log_index:
             unused = self.position.log_index + 1  # the first snapshot of a restored group has this index, and no entry
-            self.position = await self._database.write(writer.append, incarnation, Batch(unused, unused, []))
+            await self._advance(writer.append, incarnation, Batch(unused, unused, []))
         async with aclosing(self._source.batches(incarnation, self.position.log_index)) as batches:
             async for batch in batches:
                 await self._make_room()
-                self.position = await self._database.write(writer.append, incarnation, await self._with_units(batch))
+                await self._advance(writer.append, incarnation, await self._with_units(batch))
                 if batch.missing:
                     fields = {"first": batch.first, "last": batch.last, "reason": batch.missing}
                     logger.error("entries are missing in the history", extra={"fields": fields})
@@ -94,7 +98,18 @@ class Follower:
                 self.problem, self.followed_at = "", self._runtime.monotonic()
                 self._backoff.reset()
                 self.progress.check()
-                await self._expire()
+                if self._runtime.monotonic() >= self._expire_at:
+                    await self._expire()
+
+    async def _advance(self, job: Callable[..., Position], *arguments: Any) -> None:
+        """Run a transaction that moves the position. If it lacks room, first delete what the retention allows."""
+        while True:
+            try:
+                self.position = await self._database.write(job, *arguments)
+                return
+            except DatabaseFull:
+                if not await self._expire():
+                    raise
 
     async def _with_units(self, batch: Batch) -> Batch:
         """Add what the views need. A pair defines its assets without an event, and a gap can hide any definition."""
@@ -108,18 +123,19 @@ class Follower:
     async def _make_room(self) -> None:
         """Delete old rows until a database with a size limit has room, however long new entries must wait."""
         wanted_bytes = int(self._database.max_bytes * USED_SHARE)
-        while wanted_bytes and await self._database.write(writer.make_room, wanted_bytes):
+        while wanted_bytes and await self._database.delete(writer.make_room, wanted_bytes):
             pass
 
-    async def _expire(self) -> None:
-        """Delete old rows in short transactions, for ``EXPIRY_SECONDS``. New entries wait meanwhile."""
-        began = self._runtime.monotonic()
-        if not self._retention_ms or began < self._expire_at:
-            return
-        while await self._database.write(writer.expire, self._retention_ms, self._runtime.wall_ms()):
+    async def _expire(self) -> bool:
+        """Delete old rows in short transactions, for ``EXPIRY_SECONDS``. Return whether there were any."""
+        began, has_deleted = self._runtime.monotonic(), False
+        times = self._retention_ms, self._runtime.wall_ms(), self._log_ms
+        while self._retention_ms and await self._database.delete(writer.expire, *times):
+            has_deleted = True
             if self._runtime.monotonic() >= began + EXPIRY_SECONDS:
-                return
+                return True
         self._expire_at = began + EXPIRY_CHECK_SECONDS
+        return has_deleted
 
     async def _status(self) -> GroupResponse:
         """Return the status of the group. Raises GroupError, also for a token whose feed would lack events."""
@@ -139,7 +155,7 @@ class Follower:
     async def _change_incarnation(self, status: GroupResponse) -> None:
         old = self.position
         shared = await self._last_shared_index(status) if old.log_index else 0
-        self.position = await self._database.write(writer.rewind, old.incarnation, status.incarnation, shared)
+        await self._advance(writer.rewind, old.incarnation, status.incarnation, shared)
         if old.incarnation:
             fields = {"new": status.incarnation, "shared_index": shared, "undone_entries": old.log_index - shared}
             logger.warning("continuing with a new incarnation of the group", extra={"fields": fields})

@@ -115,12 +115,15 @@ def query_application(runtime: Runtime, follower: Follower, database: Database, 
 class HistoryMetrics(NamedTuple):
     runtime: Runtime
     follower: Follower
+    database: Database
 
     def collect(self) -> Iterator[Metric]:
         follower, stale = self.follower, self.runtime.monotonic() - self.follower.followed_at
         yield GaugeMetricFamily("orderbook_history_index", "Last written log index.", follower.position.log_index)
         yield GaugeMetricFamily("orderbook_history_gaps", "Ranges of missing entries.", follower.position.gaps)
         yield GaugeMetricFamily("orderbook_history_stale_seconds", "Time since it last followed the group.", stale)
+        if (free := self.database.free_bytes) is not None:
+            yield GaugeMetricFamily("orderbook_history_free_bytes", "Room for new rows on SQLite's volume.", free)
         yield CounterMetricFamily("orderbook_history_events", "Events that were processed.", follower.events)
         failures = CounterMetricFamily("orderbook_history_failures", "Failed attempts to follow.", labels=["source"])
         for source, count in follower.failures.items():
@@ -130,7 +133,7 @@ class HistoryMetrics(NamedTuple):
 
 def probe_application(runtime: Runtime, follower: Follower, database: Database) -> web.Application:
     registry = CollectorRegistry()
-    registry.register(HistoryMetrics(runtime, follower))
+    registry.register(HistoryMetrics(runtime, follower, database))
     ProcessCollector(registry=registry)
 
     async def live(_request: web.Request) -> web.Response:

@@ -157,15 +157,17 @@ def _add_to_candles(connection: Connection, trades: Iterable[Trade]) -> None:
 # --- retention --------------------------------------------------------------------------------------------------------
 
 
-def expire(connection: Connection, retention_ms: int, wall_ms: int) -> bool:
+def expire(connection: Connection, retention_ms: int, wall_ms: int, log_ms: int = 0) -> bool:
     """Delete some of the oldest entries, with their trades and the orders that ended in them. Return whether it did.
 
     Only whole days expire, because a rewind computes the candles of a day from its trades. Both log time and
-    ``wall_ms`` must have passed the retention, so that one wrong clock deletes nothing.
+    ``wall_ms`` must have passed the retention, so that one wrong clock deletes nothing. ``log_ms`` is the log time of
+    the group, which goes on while a full database stores no entry. The day of the last stored entry always stays.
     """
     position = _lock(connection)
-    before_ms = max(position.kept_from_ms, (min(wall_ms, last_time_ms(connection)) - retention_ms) // DAY * DAY)
-    return _delete_before(connection, position, before_ms)
+    stored_ms = last_time_ms(connection)
+    expired_ms = min(wall_ms, max(log_ms, stored_ms)) - retention_ms
+    return _delete_before(connection, position, max(position.kept_from_ms, min(expired_ms, stored_ms) // DAY * DAY))
 
 
 def make_room(connection: Connection, wanted_bytes: int) -> bool:
@@ -207,10 +209,10 @@ def _delete_before(connection: Connection, position: Position, before_ms: int) -
         return False
     expired = select(*TRADES.c["id", "pair", "bid_trader", "ask_trader"]).where(TRADES.c.log_index <= last)
     ids = {(name, pair): id for id, pair, *names in sorted(connection.execute(expired)) for name in names}
-    store(connection, EXPIRED_TRADES, [(*key, id) for key, id in ids.items()], replace=True)
     connection.execute(TRADES.delete().where(TRADES.c.log_index <= last))
     connection.execute(ORDERS.delete().where(ORDERS.c.finished, ORDERS.c.updated_index <= last))
     connection.execute(ENTRIES.delete().where(ENTRIES.c.log_index <= last))
+    store(connection, EXPIRED_TRADES, [(*key, id) for key, id in ids.items()], replace=True)  # in the freed pages
     _move(connection, position._replace(kept_from_ms=before_ms))
     return True
 

@@ -15,9 +15,10 @@ import pytest
 from aiohttp.test_utils import TestServer
 
 from orderbook import AsyncClient
-from orderbook.addons.history import reader
+from orderbook.addons.history import reader, writer
 from orderbook.addons.history.database import LOST_TRADES, Database
 from orderbook.addons.history.process import probe_application
+from orderbook.addons.history.volume import Space
 from orderbook.book import EventKind
 from orderbook.client.errors import ApiRejected
 from orderbook.protocol.history_queries import Request, Status
@@ -218,6 +219,38 @@ async def test_retention_runs_and_a_client_learns_of_it(
     assert raised.value.code == "not_retained"
 
 
+async def test_a_retention_frees_a_full_volume(
+    tmp_path: Path, stack: AsyncExitStack, database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("orderbook.addons.history.writer.DAY", 1)
+    venue = await alone(tmp_path, stack)
+
+    async def trade_a_lot(price: int) -> int:
+        orders = [order for _ in range(100) for order in crossing(price)]
+        return (await venue.api.place(orders))["index"]
+
+    def grow_and_expire(connection: Any, *times: int) -> bool:
+        """A deletion can split a page before it frees one."""
+        connection.exec_driver_sql("CREATE TABLE IF NOT EXISTS split AS SELECT zeroblob(100000)")
+        return expire(connection, *times)
+
+    now_ms, expire = venue.runtime.wall_ms, writer.expire
+    monkeypatch.setattr(writer, "expire", grow_and_expire)
+    began_ms = now_ms()
+    async with venue.following(database) as follower:
+        for price in range(1, 5):
+            await venue.history.status(min_index=await trade_a_lot(price))
+        full_ms = now_ms()
+        retention_ms = full_ms - began_ms  # so all rows expire only after the volume has become full
+        await until(lambda: now_ms() > full_ms + retention_ms, "the end of the retention")
+        monkeypatch.setattr(Space, "spare", property(lambda space: space.reserve))
+        index = await trade_a_lot(5)
+        await until(lambda: "enlarge the volume" in follower.problem, "the full volume")
+    async with venue.following(database, retention_ms=retention_ms) as follower:
+        await until(lambda: follower.position.log_index >= index, "the last entry")
+        assert follower.failures["database"] == 0
+
+
 async def test_the_follower_makes_room_in_a_limited_file(
     tmp_path: Path, stack: AsyncExitStack, database_name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -263,6 +296,7 @@ async def test_the_token_of_a_trader_is_reported(tmp_path: Path, stack: AsyncExi
         async with venue.http.client.session.get(probes.make_url("/metrics")) as response:
             metrics = dict(line.rsplit(" ", 1) for line in (await response.text()).splitlines())
     assert float(metrics["orderbook_history_index"]) == 0
+    assert float(metrics["orderbook_history_free_bytes"]) > 0
     assert float(metrics['orderbook_history_failures_total{source="group"}']) > 0
 
 
