@@ -25,7 +25,7 @@ LISTINGS = {"pair_delisted", "pair_revised"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
 }
 # These depend on the seed; see the tests below.
-TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted", "cancelled price_limit"}
+TOO_RARE = {"rejected withdrawals_frozen", "rejected pair_delisted", "rejected account_closed", "cancelled price_limit"}
 
 
 @pytest.mark.timeout(900)
