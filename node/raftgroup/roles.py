@@ -17,6 +17,7 @@ class Role(IntEnum):
     ADMIN = 3
     AUDITOR = 4  # reads all data
     SERVICE = 5  # sends the commands that the state machine reserves for a trusted program
+    REQUESTER = 6  # sends the commands with which a less trusted program requests work from a service
 
     @property
     def reads_everything(self) -> bool:

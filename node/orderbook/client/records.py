@@ -133,6 +133,7 @@ class Withdrawal(Generic[Number]):
     payable: bool
     incarnation: str
     frozen: bool = False  # with the suspension of its trader
+    halted: bool = False  # with the whole venue
 
 
 @dataclass(slots=True)

@@ -24,7 +24,7 @@ from orderbook.client.records import Transfer, Withdrawal
 
 
 class AsyncTransfers(BaseClient):
-    """Wallets and admins may use all methods, auditors the reads, and traders ``withdrawals``. Reads are strong."""
+    """The methods for transfers. Reads are strong. docs/venue/money.md lists the roles that may call each method."""
 
     async def deposit(
         self,
@@ -90,6 +90,8 @@ class AsyncTransfers(BaseClient):
 
     async def settle_withdrawal(self, reference: str, *, reason: str = "") -> Transfer:
         """Remove the amount that a request holds, because it is paid out. A repeat changes nothing.
+
+        With tokens, only the role wallet may settle and void.
 
         Raises CommandRejected: "decision_conflict" after a void, and "unknown_reference" if nothing is known of it.
         """
@@ -167,5 +169,5 @@ class AsyncTransfers(BaseClient):
 
     async def _withdrawal(self, row: Document, incarnation: str) -> Withdrawal[Decimal]:
         amount = (await self._asset(row["asset"])).times(int(row["amount"]))
-        state = (row["payable"], incarnation, row["frozen"])
+        state = (row["payable"], incarnation, row["frozen"], row["halted"])
         return Withdrawal(row["reference"], row["trader"], row["asset"], amount, row["time_ms"], *state)

@@ -13,7 +13,7 @@ def is_payable(withdrawal: WithdrawalView, safe_index: int) -> bool:
     Read ``GroupMember.safe_index`` directly after the query, so that both belong to the same incarnation.
     """
     index, _ = withdrawal.sequence
-    return not withdrawal.awaits_resume and not withdrawal.frozen and index <= safe_index
+    return not (withdrawal.awaits_resume or withdrawal.frozen or withdrawal.halted) and index <= safe_index
 
 
 def withdrawal_document(withdrawal: WithdrawalView, safe_index: int) -> dict[str, Any]:

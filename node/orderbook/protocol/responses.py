@@ -267,6 +267,7 @@ class Withdrawal(f.Document):
     sequence: f.Sequence
     payable: Annotated[bool, Field(description="the request survives every takeover, so a wallet may pay it out")]
     frozen: Annotated[bool, Field(description="not payable, because the withdrawals of the trader are frozen")]
+    halted: Annotated[bool, Field(description="not payable, because the whole venue is halted")]
 
 
 class WithdrawalsResponse(f.Document):

@@ -48,6 +48,7 @@ MAX_LIFETIME_SECONDS = 10 * 366 * 86400
 ROLES: Mapping[str, Role] = {
     "observer": Role.OBSERVER,
     "trader": Role.WRITER,
+    "frontend": Role.REQUESTER,
     "wallet": Role.SERVICE,
     "auditor": Role.AUDITOR,
     "admin": Role.ADMIN,

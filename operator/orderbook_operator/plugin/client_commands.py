@@ -41,7 +41,7 @@ _COMMANDS = {
     "balances": ("venue.accounts", "admin", "eth --trader bob"),
     "deposit": ("venue.accounts", "admin", "eth bob 2500.50 USDC"),
     "withdraw": ("venue.accounts", "admin", "eth bob 0.5 ETH"),
-    "withdrawals": ("venue.accounts", "admin", "eth --settle payout-17"),
+    "withdrawals": ("venue.accounts", "admin", "eth --trader bob"),
     "move": ("venue.accounts", "admin", "eth @fees bob 3 USDC --reason rebate"),
     "transfer": ("venue.accounts", "admin", "eth payout-17 --wait 30"),
     "assets": ("venue.accounts", "admin", "eth"),

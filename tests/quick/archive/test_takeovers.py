@@ -45,6 +45,17 @@ async def test_an_entry_is_safe_when_it_is_archived_and_a_caller_need_not_wait_f
 
 
 @on_sites
+async def test_a_member_without_an_archiver_calls_only_the_archived_entries_safe(sites):
+    """A node can lack the configuration of the archive that its group has."""
+    site = await sites.begin()
+    await site.add_safely(1)
+    site.archiver.close()
+    site.group.archiver = None
+    index = await site.add(2)
+    assert 0 < site.group.safe_index < index
+
+
+@on_sites
 async def test_a_promotion_fences_an_idle_group(sites):
     old = await sites.begin(size=3)
     await old.add_safely(1, 2)

@@ -175,7 +175,7 @@ def test_a_long_token_is_rejected() -> None:
     [
         (("", "trader", "g", 60), "sub must be the trader's name"),
         (("a" * 257, "trader", "g", 60), "at most 256 bytes"),
-        (("a", "root", "g", 60), "role must be one of observer, trader, wallet, auditor, admin, not 'root'"),
+        (("a", "root", "g", 60), "role must be one of observer, trader, frontend, wallet, auditor, admin, not 'root'"),
         (("a", "trader", "", 60), "aud must be the name"),
         (("a", "trader", "g", 0), "at least 1 second, not 0 s"),
     ],

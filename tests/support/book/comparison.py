@@ -216,7 +216,7 @@ class Comparison:
 
     def _withdrawal(self, request: Transfer) -> tuple[Any, ...]:
         state, (trader, asset, amount, _) = self.model.state, request.legs[0]
-        obstacles = state.awaits_resume, state.is_frozen(trader)
+        obstacles = state.awaits_resume, state.is_frozen(trader), state.halted
         return request.reference, trader, asset, amount, request.time_ms, state.requests[request], *obstacles
 
 

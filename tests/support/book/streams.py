@@ -28,7 +28,9 @@ from support.book.model.state import ASSIGNED_IDS, DAY_MS, FEES, MAX_AMOUNT, MAX
 from support.book.transfers import GUESTS, Transfers
 
 TRADERS = ("alice", "bob", "carol", "dave")
-_ROLE_WEIGHTS = {Role.OBSERVER: 0.5, Role.AUDITOR: 0.5, Role.WRITER: 9, Role.SERVICE: 1, Role.ADMIN: 89}
+_ROLE_WEIGHTS = {
+    Role.OBSERVER: 0.3, Role.AUDITOR: 0.2, Role.REQUESTER: 0.5, Role.WRITER: 9, Role.SERVICE: 1, Role.ADMIN: 89,
+}  # fmt: skip
 PAIRS = ("ETH/USDC", "BTC/ETH")  # one asset is both a base and a quote
 ASSETS = ("ETH", "USDC", "BTC")
 MAGNITUDES = (  # the usual price and the largest quantity

@@ -443,8 +443,13 @@ def _references(age_days: int, count: int) -> dict[str, str]:
     return horizon | _gauges(transfer_references=count, max_transfer_references=100)
 
 
+def _withdrawal(time: int, **gauges: int) -> dict[str, str]:
+    series = _gauges(oldest_withdrawal_timestamp_seconds=time, **gauges)
+    return {name: values.replace("x20", "x80") for name, values in series.items()}
+
+
 _RESUME, _FENCED, _DEMOTED = "OrderBookAwaitsResume", "OrderBookFenced", "OrderBookDemoted"
-_HORIZON = "OrderBookTransferHorizonClose"
+_HORIZON, _WAITING = "OrderBookTransferHorizonClose", "OrderBookWithdrawalWaiting"
 
 MONEY = (
     Case(_RESUME, "after a takeover", _gauges(awaits_resume=1, raft_voters=3), "2m", (_group(_RESUME, "critical"),)),
@@ -455,6 +460,10 @@ MONEY = (
     Case(_DEMOTED, "for 6 minutes", _gauges(demoted=1, archive_fenced=0), "6m", (_group(_DEMOTED, "critical"),)),
     Case(_DEMOTED, "for 4 minutes", _gauges(demoted=1, archive_fenced=0), "4m"),
     Case(_DEMOTED, "it is fenced", _gauges(demoted=1, archive_fenced=1), "6m"),
+    Case(_WAITING, "for 68 minutes", _withdrawal(60, raft_voters=3), "69m", (_group(_WAITING),)),
+    Case(_WAITING, "for an hour", _withdrawal(9 * 60, raft_voters=3), "69m"),
+    Case(_WAITING, "none is open", _withdrawal(0, raft_voters=3), "69m"),
+    Case(_WAITING, "it is the standby of such a group", _withdrawal(60), "69m"),
     Case(_HORIZON, "six days with a full share", _references(6, 100), "16m", (_group(_HORIZON),)),
     Case(_HORIZON, "seven days with a full share", _references(7, 100), "16m"),
     Case(_HORIZON, "a short retention is configured", _references(2, 90), "16m"),

@@ -334,6 +334,17 @@ groups:
       summary: "{{ $labels.namespace }}/{{ $labels.group }} is demoted, but no standby has taken over."
       description: The group has rejected all commands for 5 minutes.
       runbook_url: docs/platform/runbooks.md#orderbookdemoted
+  - alert: OrderBookWithdrawalWaiting
+    expr: |
+      time() - max by (namespace, group) (
+        orderbook_oldest_withdrawal_timestamp_seconds > 0 and orderbook_raft_voters
+      ) > 3600
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A withdrawal from {{ $labels.namespace }}/{{ $labels.group }} has been open for more than an hour.
+      description: It was requested {{ $value | humanizeDuration }} ago. The wallet has stopped, or the request needs a review.
+      runbook_url: docs/platform/runbooks.md#orderbookwithdrawalwaiting
   # While the share of references has room, the horizon is where the setting reference_days puts it.
   - alert: OrderBookTransferHorizonClose
     expr: |

@@ -64,6 +64,8 @@ Row = tuple[Any, ...]
 ADMINS = frozenset({Role.ADMIN})
 TRADERS = ADMINS | {Role.WRITER}
 WALLETS = ADMINS | {Role.SERVICE}
+FRONTENDS = WALLETS | {Role.REQUESTER}
+ONLY_WALLETS = frozenset({Role.SERVICE})  # and an admin without a token, who may send every command
 
 _NO_TERMS, _NO_DETAILS = (None,) * 7, (None,) * 10
 _ENUM_FIELDS: tuple[tuple[str, type[CodedEnum]], ...] = (
@@ -442,7 +444,7 @@ class Configure(Command):
 
 @command(c.HALT, ADMINS, "POST /v1/halt")
 class Halt(Command):
-    """Halt all pairs (kill switch). New orders and amends are rejected until ``Resume``."""
+    """Halt all pairs (kill switch). Until ``Resume``, new orders and amends are rejected, and nothing is payable."""
 
     cancel: _Cancel = False
 
@@ -556,12 +558,12 @@ class Deposit(_Payment):
     """Add to the balance of a trader. A repeat with the same ``reference`` and ``time_ms`` changes nothing."""
 
 
-@command(c.REQUEST_WITHDRAWAL, WALLETS, "POST /v1/withdrawals", is_transfer=True)
+@command(c.REQUEST_WITHDRAWAL, FRONTENDS, "POST /v1/withdrawals", is_transfer=True)
 class RequestWithdrawal(_Payment):
     """Request a withdrawal, which holds its amount until it is settled or voided. A repeat changes nothing."""
 
 
-@command(c.SETTLE_WITHDRAWAL, WALLETS, "POST /v1/withdrawals/settle", is_transfer=True)
+@command(c.SETTLE_WITHDRAWAL, ONLY_WALLETS, "POST /v1/withdrawals/settle", is_transfer=True)
 class SettleWithdrawal(Command):
     """Remove the amount that a request holds, because it is paid out. A repeat changes nothing."""
 
@@ -569,7 +571,7 @@ class SettleWithdrawal(Command):
     reason: _Reason = ""
 
 
-@command(c.VOID_WITHDRAWAL, WALLETS, "POST /v1/withdrawals/void", is_transfer=True)
+@command(c.VOID_WITHDRAWAL, ONLY_WALLETS, "POST /v1/withdrawals/void", is_transfer=True)
 class VoidWithdrawal(Command):
     """Free the amount that a request holds, because it will never be paid out. A repeat changes nothing."""
 

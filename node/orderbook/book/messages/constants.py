@@ -122,6 +122,7 @@ DROP_MAILBOX: Final = 36
 TRADER: Final = 2
 ADMIN: Final = 3
 WALLET: Final = 5
+FRONTEND: Final = 6
 
 # Sides
 BID: Final = 1

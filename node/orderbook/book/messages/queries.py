@@ -257,7 +257,7 @@ class AccountView(NamedTuple):
 class WithdrawalView(NamedTuple):
     """An open request. ``sequence`` is that of its first event, and ``awaits_resume`` is the state of the book.
 
-    ``frozen`` is True while the withdrawals of the trader are frozen.
+    ``frozen`` is True while the withdrawals of the trader are frozen, and ``halted`` during a halt of the whole venue.
     """
 
     reference: str
@@ -268,6 +268,7 @@ class WithdrawalView(NamedTuple):
     sequence: tuple[int, int]
     awaits_resume: bool
     frozen: bool
+    halted: bool
 
 
 class TransferState(NamedTuple):
@@ -380,6 +381,7 @@ class Statistics(NamedTuple):
     finished: int  # kept orders
     reserved: int  # client order ids of finished orders
     references: ReferencesView
+    oldest_withdrawal_ms: int  # the time of the first open request that is not frozen, or 0
     awaits_resume: bool
     mailboxes: int
     mailbox_bytes: int

@@ -140,9 +140,16 @@ def statistics(book: Book) -> Statistics:
     memory = (book.size, book.capacity, book.kept.count, book.reserved.count, _references(book))
     counts = (list(book.rejected), _count_orders(book), len(book.traders))
     table = book.mailboxes
-    return Statistics._make(
-        (pairs, *counts, *memory, book.awaits_resume, len(table.by_key), table.size, table.unsent_dropped)
-    )
+    mailboxes = (len(table.by_key), table.size, table.unsent_dropped)
+    return Statistics._make((pairs, *counts, *memory, _oldest_withdrawal_ms(book), book.awaits_resume, *mailboxes))
+
+
+def _oldest_withdrawal_ms(book: Book) -> int:
+    """Skip frozen requests: they can stay open for weeks, and would hide a wallet that has stopped."""
+    for withdrawal in book.ledger.withdrawals.values():
+        if not book.suspensions.is_frozen(withdrawal.trader):
+            return time_of(withdrawal.record)
+    return 0
 
 
 def _count_orders(book: Book) -> int:
@@ -194,7 +201,7 @@ def _withdrawals(book: Book, query: Withdrawals) -> list[WithdrawalView]:
 
 def _withdrawal(book: Book, withdrawal: Withdrawal) -> WithdrawalView:
     reference, trader, asset, amount, index, ordinal, record = withdrawal
-    obstacles = (book.awaits_resume, book.suspensions.is_frozen(trader))
+    obstacles = (book.awaits_resume, book.suspensions.is_frozen(trader), book.is_halted)
     return WithdrawalView(reference, trader, asset, amount, time_of(record), (index, ordinal), *obstacles)
 
 

@@ -35,7 +35,7 @@ def visible(events: Sequence[RawEvent], start: int, principal: str, role: int) -
     To limit the size of an answer, fills, cancels, expiries and reports after the first ``MOST_NAMED`` events become
     None too, except for the last event of each command. Feeds contain all events.
     """
-    if role == c.WALLET:  # its commands cause only transfers and rejections
+    if role == c.WALLET or role == c.FRONTEND:  # their commands cause only transfers and rejections
         return [event if event[OFFSET] >= 0 else None for event in list(events)[start:]]
     if type(events) is PackedEvents and events.length - start <= MOST_NAMED:
         whole = events.data

@@ -39,7 +39,8 @@ def supply_limit(asset: str, decimals: int) -> str:
 def lack_of_funds(book: Book, trader: str, asset: Asset, verb: str, needed: int, free: int) -> i64:
     """Reject a command with a message such as "bob needs 12.5 USDC and has 3 USDC free". ``verb`` is "needs" there.
 
-    The message shows a balance. This is safe because a rejection belongs to this trader, or to an admin or a wallet.
+    The message shows a balance. This is safe because a rejection belongs to this trader, or to the venue's staff
+    and programs.
     """
     need, have = _in_decimals(needed, asset.decimals), _in_decimals(free, asset.decimals)
     return book.explain(c.INSUFFICIENT_FUNDS, f"{trader} {verb} {need} {asset.name} and has {have} {asset.name} free")

@@ -69,6 +69,7 @@ def run_batch(
     book.act_for(principal, role, session)
     _do_due_work(book, count)
     batch = book.batch
+    batch.has_token = issued != 0
     if book.busy and batch.is_first_in_entry:
         continue_busy_pairs(book)
         batch.matches_left = batch.matches_limit

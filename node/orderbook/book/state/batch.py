@@ -16,8 +16,9 @@ class Batch:
     """The batch that is being applied. A book reuses one object for all of them; see ``Book.begin``."""
 
     __slots__ = (
-        "duplicate", "duplicate_id", "first_ordinal", "has_overdue_orders", "is_first_in_entry", "log_index",
-        "matches_left", "matches_limit", "message", "principal", "role", "search_steps_left", "session", "takers",
+        "duplicate", "duplicate_id", "first_ordinal", "has_overdue_orders", "has_token", "is_first_in_entry",
+        "log_index", "matches_left", "matches_limit", "message", "principal", "role", "search_steps_left", "session",
+        "takers",
     )  # fmt: skip
 
     def __init__(self, principal: Name) -> None:
@@ -28,6 +29,7 @@ class Batch:
         # Its sender
         self.principal = principal
         self.role: i64 = 0
+        self.has_token = False
         self.session: Session | None = None
         # The bounds of its work
         self.has_overdue_orders = False  # some resting orders are due or have a pending cancel

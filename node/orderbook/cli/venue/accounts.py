@@ -17,7 +17,7 @@ from orderbook.cli.venue.traders import confirm_new_account, warn_if_unknown
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import Listing, plain
-from orderbook.client.records import Transfer
+from orderbook.client.records import Transfer, Withdrawal
 
 Owner = Annotated[str, typer.Argument(help="Owner of the account.")]
 Amount = Annotated[str, typer.Argument(help="Amount, such as 12.5.")]
@@ -122,7 +122,7 @@ def withdrawals(
 ) -> None:
     """List the open requests for withdrawals, or settle or void one.
 
-    If a wallet pays out the requests of this group, only the wallet may settle or void them.
+    With tokens, settling and voiding need the role wallet. If a wallet program runs, leave both to that program.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 
@@ -204,7 +204,7 @@ def transfer(
     found = run(node, job, timeout=timeout, as_json=as_json)
     text = f"{found.type} {found.reference}: {found.status}"
     if request := found.withdrawal:
-        payable = "payable" if request.payable else "frozen" if request.frozen else "not payable"
+        payable = "payable" if request.payable else _obstacle(request) or "not payable"
         text += f", {plain(request.amount)} {request.asset} of {request.trader}, {payable}"
     print_result(found, text, as_json)
 
@@ -267,6 +267,10 @@ def _transfer(send: Callable[[AsyncClient], Awaitable[Transfer]], node: str, tim
     print_result(done, f"{done.type} {done.reference}: {'' if done.is_new else 'already '}{done.status}", as_json)
 
 
+def _obstacle(request: Withdrawal[Any]) -> str:
+    return "frozen" if request.frozen else "halted" if request.halted else ""
+
+
 def _print_withdrawals(rows: list[Any], as_json: bool) -> None:
     if as_json:
         print_json({"withdrawals": rows})
@@ -274,6 +278,6 @@ def _print_withdrawals(rows: list[Any], as_json: bool) -> None:
     table = PlainTable("reference", "time", "trader", "amount", "payable")
     for one in rows:
         time = datetime.fromtimestamp(one.time_ms // 1000, UTC).isoformat()
-        payable = "yes" if one.payable else "frozen" if one.frozen else "no"
+        payable = "yes" if one.payable else _obstacle(one) or "no"
         table.add_row(one.reference, time, one.trader, f"{plain(one.amount)} {one.asset}", payable)
     show(table)

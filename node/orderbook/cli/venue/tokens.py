@@ -22,6 +22,7 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 class RoleName(StrEnum):
     OBSERVER = "observer"
     TRADER = "trader"
+    FRONTEND = "frontend"
     WALLET = "wallet"
     AUDITOR = "auditor"
     ADMIN = "admin"

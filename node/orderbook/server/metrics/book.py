@@ -33,6 +33,9 @@ HORIZON = Family.gauge(
     "orderbook_transfer_horizon_timestamp_seconds", "Newest time of a forgotten reference, or 0. Older transfers fail."
 )
 WITHDRAWALS = Family.gauge("orderbook_open_withdrawals", "Requests for withdrawals that are not settled or voided.")
+OLDEST_WITHDRAWAL = Family.gauge(
+    "orderbook_oldest_withdrawal_timestamp_seconds", "Time of the first open withdrawal that is not frozen, or 0."
+)
 AWAITS_RESUME = Family.gauge("orderbook_awaits_resume", "1 from a takeover until an administrator resumes the book.")
 MAILBOXES = Family.gauge("orderbook_mailboxes", "Mailboxes, which keep the numbers and messages of FIX sessions.")
 MAILBOX_BYTES = Family.gauge("orderbook_mailbox_bytes", "Memory used by the items of all mailboxes, estimated.")
@@ -60,6 +63,7 @@ FAMILIES = (
     MAX_REFERENCES,
     HORIZON,
     WITHDRAWALS,
+    OLDEST_WITHDRAWAL,
     AWAITS_RESUME,
     MAILBOXES,
     MAILBOX_BYTES,
@@ -92,6 +96,7 @@ def book_metrics(statistics: Statistics) -> Iterator[Metric]:
     yield REFERENCES.of(statistics.references.count)
     yield HORIZON.of(statistics.references.horizon_ms / 1000)
     yield WITHDRAWALS.of(statistics.references.open_withdrawals)
+    yield OLDEST_WITHDRAWAL.of(statistics.oldest_withdrawal_ms / 1000)
     yield AWAITS_RESUME.of(int(statistics.awaits_resume))
     yield MAILBOXES.of(statistics.mailboxes)
     yield MAILBOX_BYTES.of(statistics.mailbox_bytes)

@@ -182,7 +182,7 @@ function withdrawals(desk) {
   const trader = search("trader", "Exact name of a trader");
   const row = (one) => ({
     name: one.trader,
-    status: one.frozen ? "Frozen" : one.payable ? "Payable" : "Not payable yet",
+    status: one.frozen ? "Frozen" : one.halted ? "Halted" : one.payable ? "Payable" : "Not payable yet",
     conditions: one.reference,
     amount: desk.pairs.money(one.amount, one.asset),
     requested: moment(one.time_ms),

@@ -215,7 +215,10 @@ class Page {
     const { refusal, reached, seen } = this.group;
     const known = this.market.book.known ? " This is the last known book." : "";
     if (refusal !== null) return ["refused", inWords(refusal)];
-    if (this.who.role === "wallet") return ["refused", "The token of a wallet cannot read the market: press Token."];
+    const { role } = this.who;
+    if (role === "wallet" || role === "frontend") {
+      return ["refused", `The token of a ${role} cannot read the market: press Token.`];
+    }
     if (seen === null) return ["connecting", "Connecting…"];
     if (!reached) return ["disconnected", `Disconnected: no node answers.${known}`];
     if (!seen.leader) return ["leaderless", `No leader: orders wait until one is elected.${known}`];

@@ -15,6 +15,7 @@ from orderbook.book import OrderBook, to_json
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedFrameKind, unpack_feed_frame
 from orderbook.server.api.application import client_application
 from orderbook.server.feeds.publisher import Feeds
+from orderbook.server.metrics.book import book_metrics
 from raftgroup.roles import Role
 from support.cli.run import run
 from support.groups.members import PAIR, SECONDS, Members
@@ -25,6 +26,7 @@ from support.waiting import until
 
 MINTER = Minter()
 ROLES = {"alice": "trader", "bob": "trader", "root": "admin", "eve": "observer", "olga": "auditor"}
+PROGRAMS = {"wallet": "wallet", "shop": "frontend"}
 NOW_MS = int(time.time() * 1000)
 RICH = 2**61 + 1  # a float can't represent it
 ASK = {"pair": PAIR, "side": "ask", "price": 100, "quantity": 9}
@@ -38,7 +40,8 @@ class Venue:
 
     async def call(self, name: str, request: str, body: Any = None, expect: int = 200) -> Any:
         method, path = request.split()
-        reply = await self.http.call(method, f"/v1/{path}", body, expect, headers=MINTER.header(ROLES[name], name))
+        headers = MINTER.header((ROLES | PROGRAMS)[name], name)
+        reply = await self.http.call(method, f"/v1/{path}", body, expect, headers=headers)
         return reply.document.get("error", reply.document)
 
     async def stream(self, name: str, path: str, protocol: str = JSON_SUBPROTOCOL) -> Any:
@@ -247,7 +250,7 @@ async def test_status_fails_if_an_invariant_is_broken(venue: Venue) -> None:
 
 async def request_withdrawal(venue: Venue, trader: str, asset: str) -> Any:
     request = {"reference": trader, "time_ms": NOW_MS, "trader": trader, "asset": asset, "amount": "5"}
-    return await venue.call("root", "POST withdrawals", request, 201)
+    return await venue.call("shop", "POST withdrawals", request, 201)
 
 
 async def test_open_withdrawals_are_listed_in_pages_and_a_trader_sees_its_own(venue: Venue) -> None:
@@ -259,7 +262,7 @@ async def test_open_withdrawals_are_listed_in_pages_and_a_trader_sees_its_own(ve
     rest = await venue.call("root", "GET withdrawals?after={},{}".format(*row["sequence"]))
     assert ([row["trader"] for row in rest["withdrawals"]], rest["more"]) == (["bob"], False)
     assert await venue.call("bob", "GET withdrawals") == rest
-    rejected = await venue.call("root", "POST withdrawals/void", {"reference": "lost"}, 422)
+    rejected = await venue.call("wallet", "POST withdrawals/void", {"reference": "lost"}, 422)
     incarnations = {answer["incarnation"] for answer in (requested, first, rejected)}
     assert incarnations == {venue.group.identity.incarnation.hex()}
 
@@ -276,6 +279,45 @@ async def test_nothing_is_payable_until_the_resume_after_a_takeover(venue: Venue
     ]
     await venue.call("root", "POST takeover/resume")
     assert (await waiting)["transfer"]["withdrawal"]["payable"]
+
+
+async def test_nothing_is_payable_during_a_halt_of_the_whole_venue(venue: Venue) -> None:
+    requested = await request_withdrawal(venue, "alice", "ETH")
+    assert kinds(requested["events"]) == ["transferred"]
+    await venue.call("root", f"POST pairs/{PAIR}/halt")
+    assert (await venue.call("shop", "GET withdrawals"))["withdrawals"][0]["payable"]
+    await venue.call("root", "POST halt")
+    waiting = asyncio.ensure_future(venue.call("shop", "GET transfer?reference=alice&wait_ms=10000"))
+    await until(lambda: venue.group._conditions._waiting, "the wait for the resume")
+    [row] = (await venue.call("shop", "GET withdrawals"))["withdrawals"]
+    assert (row["payable"], row["halted"], row["frozen"]) == (False, True, False)
+    await venue.call("root", "POST resume")
+    assert (await waiting)["transfer"]["withdrawal"]["payable"]
+
+
+async def test_the_metric_of_the_oldest_withdrawal_skips_frozen_ones(venue: Venue) -> None:
+    def oldest_ms() -> int:
+        metrics = {metric.name: metric for metric in book_metrics(venue.group.machine.statistics())}
+        return round(metrics["orderbook_oldest_withdrawal_timestamp_seconds"].samples[0].value * 1000)
+
+    assert oldest_ms() == 0
+    await request_withdrawal(venue, "alice", "ETH")
+    later = {"reference": "b", "time_ms": NOW_MS + 7, "trader": "bob", "asset": "USDC", "amount": "5"}
+    await venue.call("shop", "POST withdrawals", later, 201)
+    assert oldest_ms() == NOW_MS
+    await venue.call("root", "POST suspend", {"trader": "alice", "freeze_withdrawals": True})
+    assert oldest_ms() == NOW_MS + 7
+
+
+async def test_an_admin_decides_on_a_withdrawal_only_without_tokens(venue: Venue) -> None:
+    await request_withdrawal(venue, "alice", "ETH")
+    refusal = await venue.call("root", "POST withdrawals/void", {"reference": "alice"}, 403)
+    assert refusal["message"] == "this requires the role wallet, not admin"
+    without_tokens = await CheckedClient.open(client_application(venue.group.setup.runtime, venue.group))
+    try:
+        await without_tokens.call("POST", "/v1/withdrawals/void", {"reference": "alice"}, 201)
+    finally:
+        await without_tokens.close()
 
 
 async def test_a_move_must_fit_into_a_command(venue: Venue) -> None:

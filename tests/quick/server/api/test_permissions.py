@@ -15,9 +15,10 @@ from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
 from support.server.tokens import Minter
 
-# An admin may use all routes and commands, in addition to the roles in the keys.
+# An admin may use all routes and commands, in addition to the roles in the keys. With a token, it may not decide.
+DECISIONS = ("POST withdrawals/settle", "POST withdrawals/void", book.SettleWithdrawal, book.VoidWithdrawal)
 ROUTES = {
-    "observer trader wallet auditor": "GET group, GET pairs, GET streams/orders, POST commands",  # two check commands
+    "observer trader frontend wallet auditor": "GET group, GET pairs, GET streams/orders, POST commands",
     "observer trader auditor": """
         GET book/{base}/{quote}, GET fills, GET streams/book, GET streams/fills, GET streams/events,
         GET history, GET history/fills, GET history/aggregates, GET history/candles, GET history/statistics,
@@ -26,14 +27,15 @@ ROUTES = {
         GET orders, GET orders/{id}, GET client_order, GET finished_orders, GET balances, GET configuration,
         GET history/orders, GET history/transfers, GET history/statement, GET mailboxes, GET mailbox_items,
     """,
-    "trader wallet auditor": "GET withdrawals, GET account",
-    "wallet auditor": "GET transfer, GET assets",
+    "trader frontend wallet auditor": "GET withdrawals, GET account",
+    "frontend wallet auditor": "GET transfer, GET assets",
     "auditor": "GET invariants, GET traders, GET open_orders, GET history/audit, GET history/report",
     "trader": """
         POST orders, DELETE orders, PATCH orders/{id}, DELETE orders/{id}, PATCH client_order, DELETE client_order,
         POST oco_orders, POST cancel_all_after, DELETE commands,
     """,
-    "wallet": "POST deposits, POST withdrawals, POST withdrawals/settle, POST withdrawals/void, POST moves",
+    "frontend wallet": "POST withdrawals",
+    "wallet": "POST deposits, POST withdrawals/settle, POST withdrawals/void, POST moves",
     "": """
         POST assets, POST pairs, PATCH pairs/{base}/{quote}, POST pairs/{base}/{quote}/halt,
         POST pairs/{base}/{quote}/resume, POST halt, POST resume, POST takeover/resume, POST suspend, POST reinstate,
@@ -57,9 +59,9 @@ COMMANDS: dict[str, list[book.Command]] = {
         book.Deliver("DESK", 0, 1, 2),
         book.Append("DESK", 0),
     ],
+    "frontend wallet": [book.RequestWithdrawal("a", 1, "bob", "ETH", 1)],
     "wallet": [
         book.Deposit("a", 1, "bob", "ETH", 1),
-        book.RequestWithdrawal("a", 1, "bob", "ETH", 1),
         book.SettleWithdrawal("a"),
         book.VoidWithdrawal("a"),
         book.Move("a", 1, [book.Movement("bob", "alice", "ETH", 1)], "gift"),
@@ -106,7 +108,7 @@ async def test_each_route_admits_exactly_its_roles(alone: Members) -> None:
         await http.close()
         feeds.close()
     rows = ((route, roles) for roles, routes in ROUTES.items() for route in re.findall(r"[A-Z]+ [^,\s]+", routes))
-    assert admitted == {route: {"admin", *roles.split()} for route, roles in rows}
+    assert admitted == {route: {*roles.split()} | (set() if route in DECISIONS else {"admin"}) for route, roles in rows}
 
 
 async def test_a_trader_reads_only_its_own_mailboxes(alone: Members) -> None:
@@ -129,13 +131,15 @@ def test_each_command_has_a_row() -> None:
     assert {type(command) for commands in COMMANDS.values() for command in commands} == set(declared)
 
 
+@pytest.mark.parametrize("issued", [0, 1], ids=["without a token", "with a token"])
 @pytest.mark.parametrize("role", ROLES)
-def test_the_book_executes_exactly_the_commands_of_a_role(role: str) -> None:
+def test_the_book_executes_exactly_the_commands_of_a_role(role: str, issued: int) -> None:
     for roles, commands in COMMANDS.items():
         for command in commands:
             market = Market(assets={"ETH": 0, "USDC": 0})
-            market.context.session = 1
+            market.context.session, market.context.issued = 1, issued
             market.context.role, before = ROLES[role], market.machine.state_hash
             is_permitted = not market.do(command)[0].endswith("not_permitted")
-            assert is_permitted == (role in ("admin", roles)), command
+            is_for_admin = role == "admin" and not (issued and type(command) in DECISIONS)
+            assert is_permitted == (role in roles.split() or is_for_admin), command
             assert is_permitted or market.machine.state_hash == before

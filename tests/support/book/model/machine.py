@@ -14,7 +14,7 @@ from typing import Any
 from support.book.model import administration, mailboxes, matching, trading, transfers
 from support.book.model.state import Mailbox, Rejected, State, require, within
 
-ROLES = {1: "observer", 2: "trader", 3: "admin", 4: "auditor", 5: "wallet"}
+ROLES = {1: "observer", 2: "trader", 3: "admin", 4: "auditor", 5: "wallet", 6: "frontend"}
 OF_TRADERS: dict[str, Any] = trading.COMMANDS | mailboxes.COMMANDS
 COMMANDS: dict[str, Any] = OF_TRADERS | administration.COMMANDS | transfers.COMMANDS
 
@@ -38,8 +38,8 @@ class Model:
             state.busy = list(filter(state.is_busy, state.busy))
             try:
                 require(name in COMMANDS, "malformed")
-                is_wallet = state.role == "wallet" and name in transfers.COMMANDS
-                require(name in OF_TRADERS or state.role == "admin" or is_wallet, "not_permitted")
+                roles = transfers.roles_of(name, bool(context.issued)) if name in transfers.COMMANDS else {"admin"}
+                require(name in OF_TRADERS or state.role in roles, "not_permitted")
                 result = COMMANDS[name](state, **fields)
                 if name == "Deliver" and fields["command"]:
                     self._run_delivered(result, fields["request"], *fields["command"])

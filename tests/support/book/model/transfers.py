@@ -13,6 +13,12 @@ from support.book.model.state import DAY_MS, END_OF_9999, MAX_AMOUNT, Leg, State
 REFERENCE = re.compile(r"[ -~]{1,128}")
 
 
+def roles_of(command: str, has_token: bool) -> set[str]:
+    if command in ("SettleWithdrawal", "VoidWithdrawal") and has_token:
+        return {"wallet"}
+    return {"frontend", "wallet", "admin"} if command == "RequestWithdrawal" else {"wallet", "admin"}
+
+
 def deposit(state: State, reference: str, time_ms: int, trader: str, asset: str, amount: int, reason: str) -> None:
     new = Transfer(reference, "deposit", time_ms, [Leg(trader, asset, amount, True)])
     if _is_new(state, new, reason):

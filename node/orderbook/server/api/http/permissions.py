@@ -7,7 +7,7 @@ from orderbook.protocol.tokens import ROLE_NAMES
 from orderbook.server.api.http.access import Access
 from raftgroup.roles import Role
 
-ADMINS, TRADERS, WALLETS = commands.ADMINS, commands.TRADERS, commands.WALLETS
+ADMINS, TRADERS, FRONTENDS = commands.ADMINS, commands.TRADERS, commands.FRONTENDS
 AUDITORS = ADMINS | {Role.AUDITOR}
 ACCOUNT_READERS = AUDITORS | TRADERS  # ``Call.trader`` confines a trader to its own account
 MARKET_READERS = ACCOUNT_READERS | {Role.OBSERVER}
@@ -15,8 +15,8 @@ EVERYONE = frozenset(Role)
 
 
 def require(roles: frozenset[Role], role: Role, access: Access) -> None:
-    """Raise ApiError unless ``role`` is one of ``roles``."""
-    if role not in roles:
+    """Raise ApiError unless ``role`` is one of ``roles``. Without tokens, an admin may do everything."""
+    if role not in roles and not (role is Role.ADMIN and access.mode == "none"):
         raise access.forbidden(f"this requires the role {either(roles)}, not {ROLE_NAMES[role]}")
 
 

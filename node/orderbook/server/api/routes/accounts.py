@@ -23,7 +23,7 @@ from orderbook.protocol.payable import is_payable, transfer_document, withdrawal
 from orderbook.protocol.strict import whole_number
 from orderbook.server.api.http.calls import INDEX_HEADER, NO_ACCOUNTS, Call, Response, document_of, read_at, route
 from orderbook.server.api.http.errors import ApiError
-from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, WALLETS
+from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, FRONTENDS
 from raftgroup.asyncio_runtime import ForkedJobFailed
 from raftgroup.lowlevel.client import Unavailable
 from raftgroup.lowlevel.member import GroupMember, QueryResult
@@ -52,7 +52,7 @@ class TransferQuery(ReadQuery):
     ] = 0
 
 
-@route("GET /v1/withdrawals", ACCOUNT_READERS | WALLETS, responses.WithdrawalsResponse, missing=NO_ACCOUNTS)
+@route("GET /v1/withdrawals", ACCOUNT_READERS | FRONTENDS, responses.WithdrawalsResponse, missing=NO_ACCOUNTS)
 async def list_withdrawals(call: Call[NoParameters, WithdrawalsQuery, None]) -> Response:
     """List the open requests for withdrawals."""
     wanted = call.query
@@ -63,7 +63,7 @@ async def list_withdrawals(call: Call[NoParameters, WithdrawalsQuery, None]) -> 
     return read_at(read_index, incarnation=call.incarnation, withdrawals=rows, more=len(found) > wanted.limit)
 
 
-@route("GET /v1/transfer", AUDITORS | WALLETS, responses.TransferResponse, missing=NO_ACCOUNTS)
+@route("GET /v1/transfer", AUDITORS | FRONTENDS, responses.TransferResponse, missing=NO_ACCOUNTS)
 async def get_transfer(call: Call[NoParameters, TransferQuery, None]) -> Response:
     """Get a transfer by its reference, or wait until a withdrawal is payable."""
     group, query = call.group, FindTransfer(call.query.reference)
@@ -75,7 +75,7 @@ async def get_transfer(call: Call[NoParameters, TransferQuery, None]) -> Respons
     return read_at(index, incarnation=call.incarnation, transfer=transfer_document(found, group.safe_index))
 
 
-@route("GET /v1/assets", AUDITORS | WALLETS, responses.AssetsResponse, missing=NO_ACCOUNTS)
+@route("GET /v1/assets", AUDITORS | FRONTENDS, responses.AssetsResponse, missing=NO_ACCOUNTS)
 async def list_assets(call: Call[NoParameters, ReadQuery, None]) -> Response:
     """List all assets and their supply."""
     assets, index = await ask_accounts(call, Assets())
@@ -115,10 +115,15 @@ async def check_invariants(call: Call[NoParameters, ReadQuery, None]) -> Respons
 
 async def _wait_until_payable(group: GroupMember, index: int, seconds: float) -> None:
     """Wait for the conditions of ``is_payable``, or until the time has passed."""
+
+    def is_resumed() -> bool:
+        limits = group.machine.query(Limits())
+        return not limits.awaits_resume and not limits.halted
+
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await group.until_safe(index, seconds)
-            await group.until(lambda: not group.machine.query(Limits()).awaits_resume, None, "a resume")
+            await group.until(is_resumed, None, "a resume")
 
 
 async def ask_accounts(call: Call[Any, Any, Any], query: Any) -> QueryResult:

@@ -17,7 +17,7 @@ from msgspec.structs import fields
 
 from orderbook.book import CancelAll, CancelOrder, Command, EventKind, to_json
 from orderbook.book.messages.codec import decode_commands, pack_command
-from orderbook.book.messages.commands import COMMANDS, TRADERS, WALLETS, Declaration
+from orderbook.book.messages.commands import COMMANDS, FRONTENDS, TRADERS, Declaration
 from orderbook.protocol import responses
 from orderbook.protocol.fields import NoParameters, PairPath
 from orderbook.server.api.http.calls import Call, Outcomes, Response, Route, route, summary_of
@@ -61,7 +61,7 @@ def _kind_of(call: Call[Any, Any, bytes]) -> type[Command] | None:
 
 
 async def _execute_encoded(call: Call[Any, Any, bytes], kind: type[Command] | None) -> Response:
-    require(TRADERS | WALLETS if kind is None else kind.declaration.roles, call.principal.role, call.node.access)
+    require(TRADERS | FRONTENDS if kind is None else kind.declaration.roles, call.principal.role, call.node.access)
     outcomes = await call.run_encoded(call.body, 1)
     more = {} if kind is None else _follow_up(call, kind.declaration, outcomes.index)
     return Response(executed(outcomes, **more), headers=outcomes.headers)

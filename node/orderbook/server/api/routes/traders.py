@@ -14,10 +14,9 @@ from orderbook.protocol import responses
 from orderbook.protocol.strict import whole_number
 from orderbook.server.api.http.calls import NO_ACCOUNTS, NO_PAIR, Call, Response, document_of, read_at, route
 from orderbook.server.api.http.errors import ApiError
-from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, WALLETS
+from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, FRONTENDS
 from orderbook.server.api.routes.accounts import ask_accounts
 from raftgroup.lowlevel.member import Consistency, QueryResult
-from raftgroup.roles import Role
 
 _AFTER = "the `next` of the previous page"
 _Next = Annotated[
@@ -81,11 +80,11 @@ class OpenOrdersResponse(f.Document):
     next: _Next
 
 
-@route("GET /v1/account", ACCOUNT_READERS | WALLETS, AccountResponse, missing=NO_ACCOUNTS)
+@route("GET /v1/account", ACCOUNT_READERS | FRONTENDS, AccountResponse, missing=NO_ACCOUNTS)
 async def get_account(call: Call[f.NoParameters, f.TraderQuery, None]) -> Response:
     """Find out whether a trader has an account."""
     named = call.query.trader
-    trader = named if named and call.principal.role is Role.SERVICE else call.trader(named)
+    trader = named if named and call.principal.role in FRONTENDS else call.trader(named)
     has_account, index = await ask_accounts(call, HasAccount(trader))
     return read_at(index, trader=trader, has_account=has_account, is_closed=call.group.machine.query(IsClosed(trader)))
 
