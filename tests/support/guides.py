@@ -17,6 +17,7 @@ import asyncio
 import os
 import re
 import shlex
+import shutil
 import sys
 import textwrap
 from collections.abc import AsyncIterator
@@ -113,8 +114,17 @@ class Reader:
         elif program == "orderbook" and words[0] in _SERVERS:
             if words[0] not in self._started:
                 await self._serve(words[0], command.partition(" #")[0].removesuffix("&"))
+        elif "wallet.py run" in command:
+            await self._run_the_wallet(command.removesuffix("&"))
         elif not command.startswith(_INSTALLATION):
-            await _check(command, documented)
+            await _check(command, documented, follows_a_wallet="wallet" in self._started)
+
+    async def _run_the_wallet(self, command: str) -> None:
+        await asyncio.to_thread(shutil.copy, ROOT / "examples" / "wallet.py", ".")
+        self._servers.push_async_callback(_stop, await start_command("-c", f"exec env {command}", program=["sh"]))
+        self._started.add("wallet")
+        log = Path("wallet.log")
+        await until(lambda: log.exists() and "is reconciled" in log.read_text(), "the wallet runs")
 
     async def _serve(self, server: str, command: str) -> None:
         usual, options = _SERVERS[server]
@@ -146,15 +156,16 @@ async def _stop(process: asyncio.subprocess.Process) -> None:
     print((await finish(process)).err)
 
 
-async def _check(command: str, documented: str | None) -> None:
+async def _check(command: str, documented: str | None, follows_a_wallet: bool) -> None:
     code, output = await _execute(command)
     if documented is None:
         assert code == 0, f"{command} printed:\n{output}"
         return
     is_script = command.startswith("sh ")  # it only reads, at a gateway that needs up to a second to load its keys
+    may_lag = is_script or (follows_a_wallet and command.startswith("orderbook balances"))
     with suppress(TimeoutError):
         async with asyncio.timeout(SECONDS / 4):
-            while is_script and not is_as_documented(output, documented):
+            while may_lag and not is_as_documented(output, documented):
                 _, output = await _execute(command)
     assert is_as_documented(output, documented), f"{command} printed:\n{output}"
     assert is_script or code == (1 if documented.startswith("Error") else 0), command

@@ -5,7 +5,9 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
+from decimal import Decimal
 from itertools import count
+from pathlib import Path
 from sqlite3 import Connection
 from typing import Any
 
@@ -13,11 +15,15 @@ import pytest
 
 import wallet as example
 from orderbook import ApiRejected, GroupError
-from orderbook.book import EnableAccounts
+from orderbook.book import EnableAccounts, RequestWithdrawal
 from orderbook.book.messages.constants import DAY_MS
 from orderbook.exchange import START_MS
 from support.wallet.incarnations import Incarnation, MovableClient
-from wallet import CONFLICT, Payment, PlayBank, Report, Wallet, WrongGroup, open_database
+from wallet import CONFLICT, Decision, Payment, PlayBank, Report, Wallet, WrongGroup, open_database
+
+
+async def void_large_amounts(request: Any, paid_today: Decimal) -> Decision:
+    return "pay" if request.amount <= 10_000 else "void"
 
 
 class Venue:
@@ -26,10 +32,14 @@ class Venue:
     def __init__(self, database: Connection, client: MovableClient) -> None:
         self.database, self.client = database, client
         self.bank = PlayBank(database)
+        self.policy: example.Policy = void_large_amounts
         self.restart()
 
     def restart(self) -> None:
-        self.wallet = Wallet(self.database, self.bank)
+        self.wallet = Wallet(self.database, self.bank, self._ask_policy)
+
+    async def _ask_policy(self, request: Any, paid_today: Decimal) -> Decision:
+        return await self.policy(request, paid_today)
 
     async def step(self) -> Report:
         return await self.wallet.step(self.client)
@@ -51,6 +61,9 @@ class Venue:
         old = self.client.group
         self.client.group = old.successor(state)
         return old
+
+    async def states(self) -> dict[str, str]:
+        return {request.reference: state for request, state in await self.wallet.open_requests(self.client)}
 
     async def balance(self, trader: str = "alice") -> tuple[int, int]:
         balance = (await self.client.balances(trader=trader))["USDC"]
@@ -165,7 +178,7 @@ async def test_it_can_be_killed_at_any_line(has_takeover: bool) -> None:
 
 
 @pytest.mark.parametrize("returns", [False, True])
-@pytest.mark.parametrize("call", range(10))
+@pytest.mark.parametrize("call", range(20))
 async def test_another_incarnation_can_answer_any_call(venue: Venue, call: int, returns: bool) -> None:
     """With ``returns``, the client sends only this one call to the new group, and continues with the old one."""
     await add_work(venue)
@@ -184,19 +197,23 @@ async def test_another_incarnation_can_answer_any_call(venue: Venue, call: int, 
     await finish_work(venue)
 
 
-async def test_a_decision_stays_if_the_bank_changes_its_mind(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_decision_stays_if_the_policy_changes(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
     async def is_away(payment: Payment) -> None:
         raise ConnectionError
 
-    async def never(request: Any) -> bool:
-        return False
+    async def never(request: Any, paid_today: Decimal) -> Decision:
+        return "void"
 
     await venue.credit("1", 100)
     await venue.request("w", 60)
     with monkeypatch.context() as patch, pytest.raises(ConnectionError):
         patch.setattr(venue.bank, "pay", is_away)
         await venue.step()
-    monkeypatch.setattr(venue.bank, "approves", never)
+    venue.policy = never
+    await venue.client.suspend("alice", freeze_withdrawals=True)
+    for review in (venue.wallet.void, venue.wallet.approve):
+        with pytest.raises(ValueError, match="the journal has recorded pay"):
+            await review(venue.client, "w")
     await venue.step()
     assert (venue.payouts(), await venue.balance()) == ([("w", "alice", 60)], (40, 0))
     monkeypatch.setattr(venue.bank, "pay", is_away)  # a bank need not keep the id of a finished payment
@@ -315,11 +332,20 @@ async def test_it_leaves_a_demoted_group(venue: Venue) -> None:
     assert await venue.balance() == (100, 0)
 
 
-async def test_it_does_not_repeat_its_journal_in_an_unrelated_group(venue: Venue) -> None:
-    await venue.credit("1", 100)
-    await venue.make_safe()
-    with pytest.raises(WrongGroup, match="has no transfer of this wallet"):
-        await venue.wallet.step(await new_client("staging"))
+@pytest.mark.parametrize("awaits_resume", [False, True])
+async def test_it_does_nothing_for_another_venue(venue: Venue, awaits_resume: bool) -> None:
+    await venue.step()
+    venue.restart()
+    venue.client = await new_client("staging")
+    await venue.client.deposit("alice", 100, "USDC")
+    await venue.request("w", 100)
+    if awaits_resume:
+        venue.client.group.archive()
+        venue.take_over()
+    for action in (venue.credit("1", 5), venue.states(), venue.wallet.void(venue.client, "w")):
+        with pytest.raises(WrongGroup, match="belongs to the venue a, not to staging"):
+            await action
+    assert (venue.payouts(), await venue.balance()) == ([], (0, 100))
 
 
 async def test_it_continues_with_a_group_that_has_forgotten_all_its_records(venue: Venue) -> None:
@@ -331,3 +357,256 @@ async def test_it_continues_with_a_group_that_has_forgotten_all_its_records(venu
     venue.restart()
     assert await venue.credit("2", 5, time_ms=venue.client.time_ms()) == Report("a", False, {})
     assert await venue.balance() == (105, 0)
+
+
+# --- stopping and reviewing payouts -----------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("moment", ["at the bank", "in the policy"])
+@pytest.mark.parametrize("stop", ["frozen", "halted"])
+async def test_a_freeze_or_a_halt_stops_the_queued_payouts(
+    venue: Venue, monkeypatch: pytest.MonkeyPatch, stop: str, moment: str
+) -> None:
+    async def stop_payouts() -> None:
+        await (venue.client.suspend("alice", freeze_withdrawals=True) if stop == "frozen" else venue.client.halt())
+
+    async def pay(payment: Payment) -> None:
+        venue.bank.add(payment, "out")
+        await stop_payouts()
+
+    async def policy(request: Any, paid_today: Decimal) -> Decision:
+        if request.reference == "b":
+            await stop_payouts()
+        return "pay"
+
+    monkeypatch.setattr(*((venue.bank, "pay", pay) if moment == "at the bank" else (venue, "policy", policy)))
+    await venue.credit("1", 100)
+    for reference in "abc":
+        await venue.request(reference, 10)
+    for _ in range(2):
+        assert await venue.step() == Report("a", False, {})
+    assert (venue.payouts(), await venue.balance()) == ([("a", "alice", 10)], (70, 20))
+    assert await venue.states() == dict.fromkeys("bc", f"undecided, {stop}")
+
+
+async def test_staff_voids_a_frozen_request_for_good(venue: Venue) -> None:
+    await venue.credit("1", 100)
+    await venue.request("thief", 60)
+    await venue.client.suspend("alice", freeze_withdrawals=True)
+    await venue.wallet.approve(venue.client, "thief")
+    await venue.make_safe()
+    assert await venue.states() == {"thief": "approved, frozen"}
+    await venue.wallet.void(venue.client, "thief")
+    assert await venue.states() == {"thief": "void, frozen"}
+    for _ in range(2):  # the takeover brings the request back
+        await venue.client.reinstate("alice")
+        await venue.client.resume_after_takeover()
+        assert not (await venue.step()).problems
+        assert (venue.payouts(), await venue.balance()) == ([], (100, 0))
+        venue.take_over()
+    for reference, state in (("bank:1", "settled"), ("other", "unknown")):
+        with pytest.raises(ValueError, match=f"{reference} is {state}, not an open request"):
+            await venue.wallet.void(venue.client, reference)
+
+
+async def test_a_void_that_arrives_while_the_policy_decides_wins(venue: Venue) -> None:
+    async def policy(request: Any, paid_today: Decimal) -> Decision:
+        await Wallet(venue.database, venue.bank).void(venue.client, request.reference)
+        return "pay"
+
+    venue.policy = policy
+    await venue.credit("1", 100)
+    await venue.request("w", 60)
+    await venue.step()
+    assert (venue.payouts(), await venue.balance()) == ([], (100, 0))
+
+
+async def test_requests_above_the_daily_limit_wait_for_a_review_or_the_next_day(venue: Venue) -> None:
+    venue.policy = example.daily_limit
+    await venue.client.define_asset("ETH")
+    await venue.client.define_asset("BTC")
+    for asset in ("ETH", "BTC"):
+        await venue.client.deposit("alice", 5, asset)
+        await venue.client.request_withdrawal("alice", 5, asset, reference=asset, time_ms=START_MS)
+    await venue.credit("1", 50_000)
+    await venue.credit("2", 50_000, "bob")
+    for reference, amount in {"a": 6_000, "b": 4_001, "c": 4_000, "d": 1, "large": 10_001}.items():
+        await venue.request(reference, amount, time_ms=START_MS - 2 * DAY_MS)  # an old time does not evade the limit
+    await venue.request("of bob", 10_000, "bob")
+    assert await venue.step() == Report("a", False, {})
+    assert await venue.states() == dict.fromkeys(["BTC", "b", "d", "large"], "undecided")
+    await venue.wallet.approve(venue.client, "b")
+    await venue.client.sleep(DAY_MS / 1000 - 1)
+    await venue.step()
+    assert list(await venue.states()) == ["BTC", "d", "large"]
+    await venue.client.sleep(1)
+    await venue.step()
+    assert list(await venue.states()) == ["BTC", "large"]
+
+
+async def test_an_approval_never_applies_to_another_request_with_its_reference(venue: Venue) -> None:
+    venue.policy = example.daily_limit
+    await venue.credit("1", 50_000)
+    await venue.make_safe()
+    await venue.request("w", 11_000)
+    await venue.wallet.approve(venue.client, "w")
+    venue.take_over()
+    await venue.client.resume_after_takeover()
+    await venue.request("w", 50_000)
+    await venue.step()
+    assert (venue.payouts(), await venue.states()) == ([], {"w": "undecided"})
+
+
+async def test_it_does_not_pay_a_request_that_was_voided_without_it(
+    venue: Venue, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def is_away(payment: Payment) -> None:
+        raise ConnectionError
+
+    await venue.credit("1", 100)
+    await venue.request("w", 60)
+    with monkeypatch.context() as patch, pytest.raises(ConnectionError):
+        patch.setattr(venue.bank, "pay", is_away)
+        await venue.step()
+    await venue.client.void_withdrawal("w")
+    assert "was voided" in (await venue.step()).problems["w"]
+    assert (venue.payouts(), await venue.balance()) == ([], (100, 0))
+
+
+def test_the_commands_of_the_staff_need_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A void in a new journal would look successful, and the real wallet would pay the request."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "argv", ["wallet.py", "void", "w"])
+    with pytest.raises(SystemExit, match=r"this directory has no wallet\.sqlite"):
+        example.main()
+    assert not list(tmp_path.iterdir())
+
+
+# --- restored volumes -------------------------------------------------------------------------------------------------
+
+
+async def back_up_and_pay_everything(venue: Venue) -> Any:
+    """Return a backup in which alice still has the 1,000 that she has withdrawn since."""
+    await venue.credit("1", 1000)
+    backup = venue.client.group.fork()
+    await venue.credit("2", 500, "bob")
+    await venue.request("first", 1000)
+    await venue.make_safe()
+    return backup
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_it_repeats_its_journal_in_restored_volumes(venue: Venue, restarts: bool) -> None:
+    venue.client.group.restore_volumes(await back_up_and_pay_everything(venue))
+    if restarts:
+        venue.restart()
+    assert await venue.step() == Report("a", False, {})
+    assert venue.payouts() == [("first", "alice", 1000)]
+    assert (await venue.balance(), await venue.balance("bob")) == ((0, 0), (500, 0))
+
+
+@pytest.mark.parametrize("remedy", ["void", "dismiss"])
+async def test_it_pays_nothing_while_the_group_lacks_a_payout(venue: Venue, remedy: str) -> None:
+    venue.client.group.restore_volumes(await back_up_and_pay_everything(venue))
+    await venue.request("second", 600)
+    await venue.step()
+    await venue.request("of bob", 5, "bob")
+    await venue.wallet.approve(venue.client, "of bob")
+    for _ in range(2):
+        await venue.make_safe()
+        report = await venue.step()
+        assert (list(report.problems), report.lacks_payouts, len(venue.payouts())) == (["first"], True, 1)
+        venue.restart()
+    if remedy == "void":
+        await venue.wallet.void(venue.client, "second")
+    else:
+        await venue.client.suspend("alice", freeze_withdrawals=True)
+        venue.wallet.dismiss("first")
+    await venue.step()
+    assert await venue.step() == Report("a", False, {})
+    assert venue.payouts() == [("first", "alice", 1000), ("of bob", "bob", 5)]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("has_deposit", [False, True])
+@pytest.mark.parametrize("call", range(9))
+async def test_the_volumes_can_be_restored_before_any_call(
+    venue: Venue, call: int, has_deposit: bool, restarts: bool
+) -> None:
+    """A new deposit that reaches the restored group must not hide that the payout before it is lost."""
+    backup, group, calls = await back_up_and_pay_everything(venue), venue.client.group, count()
+    await backup.submit([RequestWithdrawal("second", START_MS, "alice", "USDC", 1000 * 10**8)], None)
+    venue.client.before_call = lambda: group.restore_volumes(backup) if next(calls) == call else None
+    if has_deposit:
+        venue.bank.add(Payment("3", START_MS, "carol", "1", "USDC"), "in")
+    for _ in range(5):
+        with suppress(WrongGroup):
+            await venue.step()
+        if restarts:
+            venue.restart()
+    assert (await venue.step()).lacks_payouts
+    assert venue.payouts() == [("first", "alice", 1000)]
+
+
+async def test_a_postponed_record_does_not_hide_that_later_ones_are_lost(venue: Venue) -> None:
+    """The staff first restores a backup that is too old, and then a newer one."""
+    await venue.credit("1", 1000)
+    older = venue.client.group.fork()
+    await venue.request("a", 900)
+    await venue.step()
+    newer = venue.client.group.fork()
+    await venue.request("b", 100)
+    await venue.step()
+    venue.client.group.restore_volumes(older)
+    await venue.client.request_withdrawal("alice", 500, "USDC", reference="in the way", time_ms=START_MS)
+    assert list((await venue.step()).problems) == ["a"]
+    await venue.client.void_withdrawal("in the way")
+    assert not (await venue.step()).problems
+    venue.client.group.restore_volumes(newer)
+    await venue.step()
+    assert await venue.balance() == (0, 0)
+
+
+async def test_a_payout_behind_the_horizon_stops_no_others_and_is_repeated_if_it_is_open(venue: Venue) -> None:
+    await venue.credit("1", 100)
+    await venue.request("old", 10)
+    venue.client.group.archive()
+    await venue.client.suspend("alice", freeze_withdrawals=True)
+    await venue.client.sleep(36 * DAY_MS / 1000)
+    now_ms = venue.client.time_ms()
+    await venue.credit("2", 100, "bob", now_ms)
+    await venue.client.reinstate("alice")
+    backup = venue.client.group.fork()
+    await venue.step()
+    venue.client.group.restore_volumes(backup)
+    await venue.request("new", 5, "bob", now_ms)
+    assert not (await venue.step()).lacks_payouts
+    assert venue.payouts() == [("new", "bob", 5), ("old", "alice", 10)]
+    assert await venue.step() == Report("a", False, {})
+    assert await venue.balance() == (90, 0)
+
+
+# --- decimals ---------------------------------------------------------------------------------------------------------
+
+
+async def test_it_credits_the_whole_units_of_a_payment_and_records_the_rest(venue: Venue) -> None:
+    await venue.client.define_asset("EUR", 2)
+    await venue.client.define_asset("JPY", 0)
+    venue.client.group.archive()
+    for payment in ("1.239 EUR", "2.5000 EUR", "7.5 JPY", "1.555E+3 EUR", "0.009 EUR"):
+        venue.bank.add(Payment(payment, START_MS, "alice", *payment.split()), "in")
+    for _ in range(2):
+        assert not (await venue.step()).problems
+        balances = await venue.client.balances(trader="alice")
+        assert (balances["EUR"].free, balances["JPY"].free) == (Decimal("1558.73"), 7)
+        await venue.step()
+        venue.take_over()
+    rests = venue.database.execute("SELECT rest FROM journal WHERE rest NOT NULL ORDER BY number")
+    assert [rest for (rest,) in rests] == ["0.009", "0.5", "0.009"]
+
+
+async def test_the_bank_gets_a_small_amount_without_an_exponent(venue: Venue) -> None:
+    await venue.credit("1", 1)
+    await venue.client.request_withdrawal("alice", "0.00000001", "USDC")
+    assert not (await venue.step()).problems
+    assert venue.database.execute("SELECT amount FROM payments WHERE direction = 'out'").fetchone()[0] == "0.00000001"

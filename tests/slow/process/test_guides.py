@@ -48,6 +48,11 @@ async def test_the_first_day_of_a_venue(reader: Reader, tmp_path: Path) -> None:
     assert await asyncio.to_thread(lambda: [file for file in tmp_path.iterdir() if file.stat().st_mode & 0o77]) == []
 
 
+async def test_the_wallet_pays_and_its_staff_reviews(reader: Reader) -> None:
+    """``test_wallet.py`` covers the takeover."""
+    await reader.follow(read("docs/venue/money.md").partition("\n## After a takeover")[0])
+
+
 async def test_the_recipe_for_tls_and_tokens(reader: Reader) -> None:
     await reader.follow(read("docs/platform/security.md"))
     with Client(f"https://{reader.node}", token_file="alice.token", timeout=0) as client:

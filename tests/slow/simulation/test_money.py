@@ -13,6 +13,7 @@ from raftgroup.archive.ownership import Ownership
 from raftgroup.archive.reader import Archive
 from raftgroup.groups.member import GroupMember
 from support.simulation.invariants import InvariantBroken
+from support.simulation.money.users import EXAMPLE
 from support.simulation.money.world import MONEY_SEEDS, MoneyWorld
 from support.simulation.small_worlds import run
 
@@ -63,12 +64,26 @@ def skip_ids_for_one_predecessor_only(patch: Patch) -> None:
     patch.setattr(source, "fences_after", lambda *arguments: takeover.fences_after(*arguments)[:1])
 
 
+def decide_from_the_list_of_requests(patch: Patch) -> None:
+    async def decide(self: Any, client: Any, request: Any) -> bool:
+        decision = await self._policy(request, 0)
+        return decision != "later" and self._record_decision(request, decision)
+
+    patch.setattr(EXAMPLE.Wallet, "_decide", decide)
+
+
+def take_every_request_as_approved(patch: Patch) -> None:
+    patch.setattr(EXAMPLE.Wallet, "_is_approved", lambda self, request: True)
+
+
 BUGS = {  # to save time: the seed at which the search starts
     pay_before_the_archive_has_it: 0,
     never_look_at_the_fence: 2,
     write_the_fence_after_the_last_read: 1132,
     credit_a_forgotten_reference_again: 0,
     skip_ids_for_one_predecessor_only: 0,
+    decide_from_the_list_of_requests: 0,
+    take_every_request_as_approved: 0,
 }
 
 

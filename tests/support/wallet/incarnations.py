@@ -42,6 +42,12 @@ class Incarnation(_Engine):
         new.archive()
         return new
 
+    def restore_volumes(self, backup: _Engine) -> None:
+        """Return to an earlier ``fork`` as the same incarnation, as a group without an archive can."""
+        copy = backup.fork()
+        self.machine, self.entries = copy.machine, copy.entries
+        self.archive()
+
     async def submit(self, commands: Sequence[Command], key: str | None) -> list[CommandResult[int]]:
         if self.is_demoted:
             raise ApiRejected(409, {"code": "demoted"})
@@ -72,9 +78,9 @@ class MovableClient(AsyncTrading):
         self.before_call()
         group = self.group
         indexes = {"applied": len(group.entries), "safe_index": group.safe_index}
-        awaits_resume = group.machine.query(Limits()).awaits_resume
-        horizon_ms = group.machine.query(References()).horizon_ms
-        return SimpleNamespace(incarnation=group.name, awaits_resume=awaits_resume, horizon_ms=horizon_ms, **indexes)
+        times = {"horizon_ms": group.machine.query(References()).horizon_ms, "log_time_ms": group.now_ms}
+        names = {"incarnation": group.name, "venue_id": group.name.rstrip("+")}
+        return SimpleNamespace(awaits_resume=group.machine.query(Limits()).awaits_resume, **names, **indexes, **times)
 
 
 class _Forward:

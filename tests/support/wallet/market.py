@@ -21,7 +21,7 @@ from support.wallet.sites import PAIR, Site, Sites
 
 TRADERS = ("alice", "bob")
 PRICE = 10
-DECLINED = 10_001  # more than the play bank approves
+DECLINED = 10_001  # above the daily limit of the example, so the staff voids it
 
 Action = Callable[[AsyncClient, int], Awaitable[None]]
 
@@ -79,7 +79,18 @@ class Market:
             self.ids.update([("order", result.order_id), *(("trade", fill.trade_id) for fill in result.fills)])
 
     async def withdraw(self, client: AsyncClient, number: int) -> None:
-        await client.request_withdrawal(TRADERS[number % 2], 1 + number if number % 5 else DECLINED, "USDC")
+        await client.request_withdrawal(TRADERS[number % 2], 1 + number % 10 if number % 5 else DECLINED, "USDC")
+        await self.review(client)
+
+    async def review(self, client: AsyncClient) -> bool:
+        """Void the payable requests that the wallet holds. Return whether any request is open."""
+        requests = await client.withdrawals()
+        with closing(example.open_database(str(self._sites.root / "wallet.sqlite"))) as journal:
+            for request in requests:
+                if request.payable and request.amount == DECLINED:
+                    with suppress(ValueError):  # the wallet has just sent an earlier void
+                        await example.Wallet(journal, self._bank).void(client, request.reference)
+        return bool(requests)
 
     @asynccontextmanager
     async def load(self, site: Site, *actions: Action) -> AsyncIterator[None]:
@@ -104,7 +115,7 @@ class Market:
         """Wait until the wallet has credited all payments, and has decided all requests."""
         await self.wallet_says(f"deposit {self.receive('alice', 1, 'USDC')} ")
         async with asyncio.timeout(SECONDS):
-            while await client.withdrawals():  # noqa: ASYNC110 - the group must be polled
+            while await self.review(client):  # noqa: ASYNC110 - the group must be polled
                 await asyncio.sleep(0.1)
 
     async def check_invariants(self, client: AsyncClient) -> None:

@@ -8,6 +8,8 @@
   its takeover: if it was a deposed leader, the other members may have given the same ids to other orders.
 - A promotion with a token has every batch that its predecessor has acknowledged.
 - Members and standbys have the same state at the same index of an incarnation.
+
+``staff`` checks the decisions of the wallet.
 """
 
 from __future__ import annotations

@@ -23,19 +23,24 @@ from raftgroup.sessions.errors import GroupError, RequestRejected, Unavailable
 from raftgroup.sessions.state import Outcome, digest_of
 from support.paths import ROOT
 from support.simulation.money.invariants import ASSETS, PAIR, TRADERS, HistoryBook
+from support.simulation.money.staff import Staff
 
 if TYPE_CHECKING:
     from support.simulation.money.sites import Machine
     from support.simulation.money.world import MoneyWorld
 
 EXAMPLE = SimpleNamespace(**runpy.run_path(str(ROOT / "examples" / "wallet.py")))
+_REPORT_PAYOUTS = """
+CREATE TRIGGER report_payouts AFTER INSERT ON journal WHEN new.decision = 'pay'
+BEGIN SELECT decided(new.reference, json_extract(new.content, '$[0]')); END
+"""
 
 
 class Connection:
     """The methods of ``AsyncClient`` that the wallet uses, for one machine and without HTTP."""
 
     def __init__(self, machine: Machine, role: Role = Role.ADMIN) -> None:
-        self._machine = machine
+        self.machine = machine
         self._role = role
         self._invariants = machine.site.world.invariants
 
@@ -55,19 +60,22 @@ class Connection:
             self._invariants.acknowledged[incarnation].add((result.log_index, digest_of(body)))
             return [group.machine.inner.result(events) for events in by_command(result, len(commands))], incarnation
 
-        return await self._machine.call(submit)
+        return await self.machine.call(submit)
 
     async def ask(self, query: Any, convert: Callable[[GroupMember, Any], Any] = lambda group, value: value) -> Any:
         async def read(group: GroupMember) -> Any:
             return convert(group, (await group.query(query, timeout=2)).value)
 
-        return await self._machine.call(read)
+        return await self.machine.call(read)
 
     async def status(self, consistency: str) -> SimpleNamespace:
         return await self.ask(book.Limits(), _status)
 
     async def transfer(self, reference: str) -> Transfer | None:
         return await self.ask(book.FindTransfer(reference), _transfer)
+
+    async def query(self, query: Any) -> Any:
+        return await self.ask(query)
 
     async def withdrawals(self) -> list[Withdrawal[Decimal]]:
         return await self.ask(book.Withdrawals(), lambda group, found: [_withdrawal(group, each) for each in found])
@@ -82,7 +90,7 @@ class Connection:
             except TimeoutError as error:
                 raise Unavailable("deadline") from error
 
-        await self._machine.call(wait)
+        await self.machine.call(wait)
 
     def deposit(self, trader: str, amount: str, asset: str, *, reference: str, time_ms: int) -> Awaitable[Transfer]:
         return self._send(book.Deposit(reference, time_ms, trader, asset, int(amount)))
@@ -114,7 +122,8 @@ class Connection:
 def _status(group: GroupMember, limits: Any) -> SimpleNamespace:
     indexes = {"safe_index": group.safe_index, "applied": group.applied_index}
     state = {"awaits_resume": limits.awaits_resume, "horizon_ms": group.machine.query(book.References()).horizon_ms}
-    return SimpleNamespace(incarnation=group.identity.incarnation.hex(), **state, **indexes)
+    names = {"incarnation": group.identity.incarnation.hex(), "venue_id": str(group.state.lineage)}
+    return SimpleNamespace(log_time_ms=group.state.now_ms, **names, **state, **indexes)
 
 
 def _transfer(group: GroupMember, found: Any) -> Transfer | None:
@@ -125,7 +134,8 @@ def _transfer(group: GroupMember, found: Any) -> Transfer | None:
 
 
 def _withdrawal(group: GroupMember, found: Any) -> Withdrawal[Decimal]:
-    return Withdrawal(*found[:5], is_payable(found, group.safe_index), group.identity.incarnation.hex())
+    state = (is_payable(found, group.safe_index), group.identity.incarnation.hex(), found.frozen, found.halted)
+    return Withdrawal(*found[:3], Decimal(found.amount), found.time_ms, *state)
 
 
 class Bank:
@@ -149,10 +159,6 @@ class Bank:
         await self._pause()
         del self.unacknowledged[id]
 
-    async def approves(self, request: Withdrawal[Decimal]) -> bool:
-        await self._pause()
-        return self._random.random() < 0.8
-
     async def pay(self, payment: Any) -> None:
         await self._pause()
         self.paid_out.setdefault(payment.id, payment)
@@ -173,11 +179,21 @@ class Users:
         self._random = Random(f"{world.seed} users")
         self._numbers = count()
         self._database = sqlite3.connect(":memory:", isolation_level=None)
+        self._connection: Connection | None = None  # of the wallet
+        self.staff = Staff(world, EXAMPLE.Wallet(self._database, bank))
+        self._database.create_function("decided", 2, self._decided)
+        self._database.execute(_REPORT_PAYOUTS)
         self._start_wallet()
         world.runtime.spawn(self._pay_in(), "pay in")
 
     def close(self) -> None:
         self._database.close()
+
+    def _decided(self, reference: str, trader: str) -> None:
+        try:
+            self.staff.check_payout(reference, trader, self._connection.machine)
+        except Exception as error:  # noqa: BLE001 - SQLite would hide its message
+            self._world.failed("wallet", error)
 
     def crash_the_wallet(self) -> None:
         self._process.end()
@@ -185,7 +201,7 @@ class Users:
 
     def _start_wallet(self) -> None:
         self._process = self._world.process("wallet")
-        self._wallet = EXAMPLE.Wallet(self._database, self._bank)
+        self._wallet = EXAMPLE.Wallet(self._database, self._bank, self.staff.policy)
         self._process.spawn(self._run_wallet(), "run the wallet")
 
     async def _run_wallet(self) -> None:
@@ -193,7 +209,7 @@ class Users:
         while True:
             await asyncio.sleep(0.1)
             if members := self._world.members():
-                connection = Connection(self._random.choice(members), Role.SERVICE)
+                connection = self._connection = Connection(self._random.choice(members), Role.SERVICE)
                 with suppress(GroupError):
                     while True:
                         self.report = await self._wallet.step(connection)
@@ -224,6 +240,10 @@ class Users:
                     await connection.execute(*commands)
                     if random.random() < 0.6:
                         await self.withdraw(connection, trader)
+                    if random.random() < 0.3:
+                        await self.staff.review(connection)
+                    if random.random() < 0.1:
+                        await self.staff.stop_a_theft(connection, trader)
 
     async def withdraw(self, connection: Connection, trader: str) -> None:
         """Request most of a free balance."""
@@ -236,14 +256,17 @@ class Users:
     def resolve_problems(self, owner: HistoryBook) -> bool:
         """Act as the person who looks up a deposit that is too old in the history, and repeats it if it is missing.
 
-        Return whether the wallet had no problems, except for moves without funds.
+        Dismiss the void of a request that a takeover has lost, if the request can't be made again. Return whether the
+        wallet had no problems, except for moves without funds.
         """
         known = {posting.reference for posting in owner.history}
         problems = {reference: text for reference, text in self.report.problems.items() if "move" not in reference}
         for reference, problem in problems.items():
             if problem.startswith("transfer too old"):
                 self._wallet.dismiss(reference)
-                if reference not in known:
+                if reference.startswith("bank:") and reference not in known:
                     _, _, *content = self._bank.paid_in.pop(reference.removeprefix("bank:"))
                     self._bank.receive(self._world.runtime.wall_ms(), *content)
+            elif reference in self.staff.voided and owner.query(book.FindTransfer(reference)) is None:
+                self._wallet.dismiss(reference)
         return not problems

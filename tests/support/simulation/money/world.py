@@ -269,6 +269,7 @@ class MoneyWorld:
         (owner,), payouts = active, len(self.bank.paid_out)
         with suppress(GroupError):
             await Connection(owner).execute(Configure(reference_days=1), ResumeAfterTakeover())
+            await self.users.staff.finish(Connection(owner))
             self.bank.receive(self.runtime.wall_ms(), TRADERS[0], "1", QUOTE)
             await self.users.withdraw(Connection(owner), TRADERS[0])
         if not await self.until(lambda: len(self.bank.paid_out) > payouts, 3):
