@@ -120,7 +120,7 @@ class Reader:
             await _check(command, documented, follows_a_wallet="wallet" in self._started)
 
     async def _run_the_wallet(self, command: str) -> None:
-        await asyncio.to_thread(shutil.copy, ROOT / "examples" / "wallet.py", ".")
+        await asyncio.to_thread(shutil.copyfile, ROOT / "examples" / "wallet.py", "wallet.py")
         self._servers.push_async_callback(_stop, await start_command("-c", f"exec env {command}", program=["sh"]))
         self._started.add("wallet")
         log = Path("wallet.log")

@@ -134,7 +134,7 @@ class OrderBook:
         return run_batch(
             self._book, body, count,
             context.index, context.now_ms, context.elapsed_ms,
-            context.principal, context.role, context.session, context.machine_bytes,
+            context.principal, context.role, context.issued != 0, context.session, context.machine_bytes,
         )  # fmt: skip
 
     def tick(self, context: ApplyContext) -> Sequence[RawEvent]:

@@ -148,6 +148,7 @@ class Stream:
             for batch in range(self._pick(1, 1, 1, 2)):
                 context.role = self._random.choices(list(_ROLE_WEIGHTS), list(_ROLE_WEIGHTS.values()))[0]
                 context.principal = "root" if context.role is Role.ADMIN else self._pick(*TRADERS)
+                context.issued = int(context.index % 10 == 0)  # with a token, an admin may not settle or void
                 self.comparison.batch([self.command() for _ in range(self._pick(1, 2, 4, 8))], joined=batch > 0)
 
     def _take_over(self) -> None:

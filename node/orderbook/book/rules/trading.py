@@ -61,7 +61,7 @@ _PAIR_FIELDS: Final = {
 def run_batch(
     book: Book, body: bytes, count: i64,
     index: i64, now_ms: i64, elapsed_ms: i64,
-    principal: str, role: i64, session: i64, capacity: i64,
+    principal: str, role: i64, has_token: bool, session: i64, capacity: i64,
 ) -> Sequence[tuple[Any, ...]]:  # fmt: skip
     """Execute a batch of ``count`` commands, and return its events. ``body`` may contain any bytes."""
     book.begin(index, now_ms, elapsed_ms, capacity)
@@ -69,7 +69,7 @@ def run_batch(
     book.act_for(principal, role, session)
     _do_due_work(book, count)
     batch = book.batch
-    batch.has_token = issued != 0
+    batch.has_token = has_token
     if book.busy and batch.is_first_in_entry:
         continue_busy_pairs(book)
         batch.matches_left = batch.matches_limit
