@@ -177,10 +177,11 @@ spec:
                 x-kubernetes-list-type: map
               pairs:
                 description: Trading pairs. A pair that is removed here keeps trading with its last settings; to close it,
-                  halt and delist it with `kubectl orderbook`. The operator never defines a delisted pair again.
+                  halt and delist it with `kubectl orderbook`. The operator lists a delisted pair again only if its revision
+                  is raised.
                 type: array
                 items:
-                  description: A trading pair. Only its limits and fees can be changed.
+                  description: A trading pair. Its limits and fees can be changed at any time, and the rest with a new revision.
                   type: object
                   properties:
                     base:
@@ -327,6 +328,14 @@ spec:
                         has no effect.
                       type: boolean
                       default: false
+                    revision:
+                      description: Raise it to list the pair again after it is delisted, with the same or another tickSize
+                        and lotSize.
+                      type: integer
+                      format: int32
+                      default: 0
+                      maximum: 1024
+                      minimum: 0
                   required:
                   - base
                   - quote
@@ -351,17 +360,17 @@ spec:
                     message: base and quote must be different assets
                     rule: self.base != self.quote
                   - fieldPath: .tickSize
-                    message: tickSize is immutable, because resting orders use it; define another pair instead
+                    message: tickSize is fixed while the pair is listed; also raise revision, and then delist the pair
                     reason: FieldValueForbidden
-                    rule: self.tickSize == oldSelf.tickSize
+                    rule: self.tickSize == oldSelf.tickSize || self.revision != oldSelf.revision
                   - fieldPath: .lotSize
-                    message: lotSize is immutable, because resting orders use it; define another pair instead
+                    message: lotSize is fixed while the pair is listed; also raise revision, and then delist the pair
                     reason: FieldValueForbidden
-                    rule: self.lotSize == oldSelf.lotSize
+                    rule: self.lotSize == oldSelf.lotSize || self.revision != oldSelf.revision
                   - fieldPath: .fillsKept
-                    message: fillsKept is immutable, because it is part of the replicated state
+                    message: fillsKept is fixed while the pair is listed; also raise revision, and then delist the pair
                     reason: FieldValueForbidden
-                    rule: self.fillsKept == oldSelf.fillsKept
+                    rule: self.fillsKept == oldSelf.fillsKept || self.revision != oldSelf.revision
                 maxItems: 128
                 x-kubernetes-list-map-keys:
                 - base

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 __all__ = [
     "Client", "AsyncClient", "Exchange", "Trading", "Stream", "AsyncStream", "ResumeToken", "ClientCredentials",
     "Balance", "Book", "Candle", "CommandResult", "Fill", "Level", "OrderState", "Pair", "Trade", "Transfer",
-    "Withdrawal", "Page", "Trader", "AuditRecord", "MailboxSession",
+    "Withdrawal", "Page", "PairSteps", "Trader", "AuditRecord", "MailboxSession",
     "GroupError", "RequestRejected", "CommandRejected", "ApiRejected", "NotAuthorized", "Unavailable", "OutcomeUnknown",
     "Unreachable", "Gap", "Reset", "SubscriptionRejected", "MailboxLost",
 ]  # fmt: skip
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
         Unavailable,
         Unreachable,
     )
-    from orderbook.client.pairs import Pair
+    from orderbook.client.pairs import Pair, PairSteps
     from orderbook.client.records import (
         AuditRecord,
         Balance,
@@ -55,8 +55,8 @@ if TYPE_CHECKING:
     from orderbook.protocol.market_data import Gap, Reset, ResumeToken, SubscriptionRejected
 else:
     _MODULES = (
-        "client.errors", "client.records", "client.streams", "protocol.market_data", "book", "client.async_client",
-        "client.blocking", "exchange",
+        "client.errors", "client.records", "client.pairs", "client.streams", "protocol.market_data", "book",
+        "client.async_client", "client.blocking", "exchange",
     )  # fmt: skip
 
     def __getattr__(name: str) -> object:

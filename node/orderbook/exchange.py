@@ -20,7 +20,6 @@ from orderbook.book import (
     Command,
     CommandResult,
     EnableAccounts,
-    EventKind,
     Fill,
     FindOrder,
     FindTransfer,
@@ -33,7 +32,6 @@ from orderbook.book import (
 )
 from orderbook.book.messages.codec import pack_batch
 from orderbook.book.messages.constants import MAX_EXPIRY
-from orderbook.book.messages.raw_events import FIRST_FIELD
 from orderbook.book.reads.visibility import private
 from orderbook.client.backend import Consistency, Document, Start
 from orderbook.client.blocking import Trading
@@ -44,7 +42,7 @@ from orderbook.client.streams import Items
 from orderbook.client.trading import MAX_DEPTH, AsyncTrading
 from orderbook.client.transport.batches import BATCH_COMMANDS, results_of
 from orderbook.client.transport.http import checked_key
-from orderbook.protocol.candles import INTERVALS, Candle, series
+from orderbook.protocol.candles import INTERVALS, series
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import BookSnapshot, EventSequence, LoggedEvent, ResumeToken
 from orderbook.protocol.order_frames import BatchAnswer
@@ -287,6 +285,7 @@ class _History:
     def __init__(self) -> None:
         self._index = 0
         self._trades: defaultdict[str, list[records.Trade]] = defaultdict(list)  # by pair
+        self._steps: dict[tuple[str, int], tuple[str, str]] = {}
         self._by_id: dict[int, records.Order] = {}
         self._orders: dict[EventSequence, records.Order] = {}
         self._transfers: list[records.Transfer] = []
@@ -297,8 +296,7 @@ class _History:
             for trade in records.trades_of(entry):
                 self._trades[trade.pair].append(trade)
             self._orders |= {order.sequence: order for order in records.apply(self._by_id, [entry])}
-            for pair in (event[FIRST_FIELD] for event in entry.events if event[0] == EventKind.PAIR_REVISED):
-                self._orders = {at: order for at, order in self._orders.items() if order.pair != pair or at[0] == index}
+            self._steps |= {(one.pair, one.revision): (one.tick, one.lot) for one in records.definitions_of([entry])}
             self._transfers += records.transfers_of(entry)
         self._index = len(entries)
 
@@ -331,14 +329,11 @@ class _History:
         if not numbers:
             return []
         start_ms, end_ms = interval.start(numbers.start), interval.start(numbers.stop) - 1
-        parts = [
-            (trade.time_ms, Candle.of_trade(trade.id, trade.price, trade.quantity, trade.taker_side == "bid"))
-            for trade in self.trades(pair, None, start_ms, end_ms)
-        ]
-        last_price = trades[max(bisect_left(trades, start_ms, key=_TIME) - 1, 0)].price
+        parts = [(trade.time_ms, trade.candle(self._steps)) for trade in self.trades(pair, None, start_ms, end_ms)]
+        before = trades[max(bisect_left(trades, start_ms, key=_TIME) - 1, 0)].candle(self._steps)
         return [
             {"start_ms": interval.start(number), "end_ms": interval.start(number + 1) - 1, **candle.document()}
-            for number, candle in series(interval, numbers, parts, last_price)
+            for number, candle in series(interval, numbers, parts, before)
         ]
 
 
@@ -412,4 +407,4 @@ class _Books(_Feed):
         top = self._engine.machine.query(TopOfBook(self._pair, MAX_DEPTH))
         if top != self._last:
             self._last = top
-            self._items.append(BookSnapshot((len(self._engine.entries) + 1, 0), self._pair, top.bids, top.asks))
+            self._items.append(BookSnapshot((len(self._engine.entries) + 1, 0), *top))

@@ -126,7 +126,7 @@ class OrderBook:
     def initial_commands(self) -> list[bytes]:
         commands: list[Command] = [EnableAccounts()] if self.accounts else []
         commands += [DefineAsset(asset, decimals, small_supply=True) for asset, decimals in self.assets.items()]
-        commands += [DefinePair(replace(pair, unless_delisted=True)) for pair in self.pairs]
+        commands += [DefinePair(replace(pair, revision=0)) for pair in self.pairs]
         return [encode_commands([command]) for command in commands]
 
     def apply(self, context: ApplyContext, body: bytes, count: int) -> Sequence[RawEvent]:

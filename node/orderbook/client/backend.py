@@ -15,16 +15,16 @@ Then ``place("bid", "ETH/USDC", "2", "3005.00")`` does this:
 The cached listing can be outdated in two ways:
 
 - A pair or an asset is new. The client reads the listing again whenever it meets a name that it doesn't have.
-- A pair that has never traded was defined again with other steps. So the client reads the listing again before it
-  converts an answer about such a pair. An order needs no such read: it carries the revision of its pair, and the book
-  rejects an outdated revision.
+- A pair was delisted and listed again, perhaps with other steps. Each event, order and book names the *revision* of its
+  pair, so the client reads the listing again when it meets a new revision. A command names the revision too, and the
+  book rejects an outdated one.
 """
 
 from __future__ import annotations
 
 import asyncio
 import secrets
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Literal, Protocol
@@ -32,7 +32,6 @@ from typing import Any, Literal, Protocol
 from orderbook.book import (
     Command,
     CommandResult,
-    Fill,
     FindOrder,
     Move,
     PairDefined,
@@ -41,7 +40,7 @@ from orderbook.book import (
 )
 from orderbook.client.errors import CommandRejected, GroupError, OutcomeUnknown, Unavailable, Unreachable, advice_for
 from orderbook.client.mistyped_names import describe_missing_account
-from orderbook.client.pairs import Listing, Pair, Step
+from orderbook.client.pairs import Listing, Pair, PairSteps, Step
 from orderbook.client.streams import Items
 from orderbook.protocol.feed_frames import FeedKind
 from orderbook.protocol.market_data import EventSequence, ResumeToken
@@ -156,7 +155,7 @@ class BaseClient:
             try:
                 created = await command() if callable(command) else command
             except ValueError:
-                if not (callable(command) and self._listing.may_be_outdated(pair)):
+                if not (callable(command) and pair in self._listing.pairs):
                     raise
                 await self.pairs(consistency="weak")
                 created = await command()
@@ -228,22 +227,10 @@ class BaseClient:
     async def _rows(self, query: Any, consistency: Consistency) -> list[Any]:
         """Return the orders or fills that answer a query, in decimals."""
         rows, _ = await self._ask(query, consistency)
-        return await self._all_in_decimals(rows, consistency)
+        return await self._all_in_decimals(rows)
 
-    async def _all_in_decimals(self, rows: list[Any], consistency: Consistency = "weak") -> list[Any]:
-        await self._refresh_steps({row.pair for row in rows}, consistency)
+    async def _all_in_decimals(self, rows: list[Any]) -> list[Any]:
         return [await self._in_decimals(row) for row in rows]
-
-    async def _refresh_steps(self, pairs: Iterable[str], consistency: Consistency) -> None:
-        """Read the listing again if one of the pairs has not traded yet, because its steps can still change."""
-        if any(map(self._listing.may_be_outdated, pairs)):
-            await self.pairs(consistency=consistency)
-
-    async def _fill_in_decimals(self, event: Any) -> Any:
-        """Convert an item of the feed of fills, which has no event that announces new steps."""
-        if type(event) is Fill:
-            await self._refresh_steps([event.pair], "weak")
-        return await self._in_decimals(event)
 
     async def _in_decimals(self, record: Any) -> Any:
         """Convert an event, an order or a balance in place, and return it. Read the listing first if necessary."""
@@ -270,10 +257,13 @@ class BaseClient:
             raise ValueError(f"unknown pair {name}; the group has: {', '.join(self._listing.pairs) or 'none'}")
         return self._listing.pairs[name]
 
-    async def _present_pair(self, name: str, consistency: Consistency) -> Pair:
-        """Return a pair with its present steps. Its limits may be outdated."""
-        await self._refresh_steps([name], consistency)
-        return await self._pair(name)
+    async def _steps(self, pair: str, revision: int) -> PairSteps:
+        """Return the steps of a revision that the group has named."""
+        if self._listing.steps(pair, revision) is None:
+            await self._reload_until(lambda: self._listing.steps(pair, revision) is not None)
+        if (steps := self._listing.steps(pair, revision)) is None:
+            raise GroupError(f"the group no longer has revision {revision} of {pair}")
+        return steps
 
     async def _checked_pair(self, pair: str | None) -> str | None:
         """Check the optional argument ``pair`` of a method, and return it. Raises ValueError for an unknown name."""
@@ -286,8 +276,8 @@ class BaseClient:
             raise ValueError(f"unknown asset {name}; the group has: {known}")
         return self._listing.assets[name]
 
-    async def _pair_of(self, id: int | str, trader: str, pair: str | None) -> Pair:
-        """Return the pair of an order. Its steps are needed to convert the numbers of an amend or a cancel.
+    async def _pair_of(self, id: int | str, trader: str, pair: str | None) -> PairSteps:
+        """Return the steps of an order. They are needed to convert the numbers of an amend or a cancel.
 
         If the group doesn't have the order, this returns the pair that the caller has named. Without such a name, it
         raises the same CommandRejected as the book would.
@@ -296,7 +286,8 @@ class BaseClient:
         order, index = await self._ask(FindOrder(id, trader or self._trader), "strong")
         if order is None or isinstance(order, int):  # an int is the id of an order that is no longer kept
             if pair is not None:
-                return await self._present_pair(pair, "strong")
+                await self.pairs()
+                return await self._pair(pair)
             number, reason = id if isinstance(id, int) else 0, RejectReason.UNKNOWN_ORDER
             rejected = Rejected(
                 number, reason, trader or self._trader, "", self._backend.time_ms(), sequence=(index, 0)
@@ -304,7 +295,7 @@ class BaseClient:
             raise CommandRejected(CommandResult([rejected]))
         if pair not in (None, order.pair):
             raise ValueError(f"order {id} belongs to {order.pair}, not to {pair}")
-        return await self._present_pair(order.pair, "strong")
+        return await self._steps(order.pair, order.revision)
 
 
 def _checked(consistency: Consistency) -> Consistency:

@@ -12,7 +12,7 @@ from typing import Any
 from orderbook.book import PairDefined, Side
 from orderbook.book.messages.constants import MAX_AMOUNT, MAX_INTEGER
 from orderbook.book.messages.field_types import Unit, fields_of
-from orderbook.book.messages.queries import PairView
+from orderbook.book.messages.queries import PairView, Steps
 from orderbook.protocol import strict
 
 Amount = Decimal | str | int
@@ -103,66 +103,15 @@ def _printed(value: Amount | float) -> Amount:
 
 
 @dataclass(frozen=True, slots=True)
-class Pair:
-    """A market, such as ETH/USDC. Quantities are in the base asset (ETH), prices and values in the quote asset (USDC).
-
-    Prices are multiples of ``tick``, and quantities of ``lot``: ``pair.tick.floor(price)`` and ``pair.lot.floor(…)``
-    round, and ``pair.tick.size`` is the decimal. These never change after the first trade. Until then the pair
-    can be delisted and defined again, which gives other steps the next ``revision``.
-
-    Fees are fractions of what an order receives. None stands for no limit, or for no trade so far. ``halted`` is also
-    True while the kill switch is on.
-    """
+class PairSteps:
+    """The tick and the lot of one ``revision`` of a pair. They never change."""
 
     name: str
     tick: Step
     lot: Step
     base_unit: Step = field(repr=False)
     quote_unit: Step = field(repr=False)
-    halted: bool
-    last_price: Decimal | None
-    min_price: Decimal
-    max_price: Decimal | None
-    max_quantity: Decimal | None
-    max_value: Decimal | None
-    collar_bps: int | None
-    reference_price: Decimal | None
-    maker_fee: Decimal
-    taker_fee: Decimal
-    min_quantity: Decimal | None
-    min_value: Decimal | None
-    prevent_self_trade: bool
-    delisted: bool
     revision: int
-
-    @classmethod
-    def of(cls, view: PairView, all_halted: bool = False) -> Pair:
-        base, _, quote = view.pair.partition("/")
-        tick, lot = steps_of(view.pair, view.tick, view.lot)
-        quote_size = EXACT.divide(EXACT.multiply(tick.size, lot.size), view.quote_units)
-        quote_unit = Step.of_asset(quote, quote_size)
-        return cls(
-            name=view.pair,
-            tick=tick,
-            lot=lot,
-            base_unit=Step.of_asset(base, EXACT.divide(lot.size, view.base_units)),
-            quote_unit=quote_unit,
-            halted=view.halted or all_halted,
-            last_price=tick.times(view.last_price) or None,
-            min_price=tick.times(view.min_price),
-            max_price=tick.times(_highest(view.max_price)) or None,
-            max_quantity=lot.times(_highest(view.max_quantity)) or None,
-            max_value=quote_unit.times(view.max_value) or None,
-            collar_bps=view.collar_bps or None,
-            reference_price=tick.times(view.reference_price) or None,
-            maker_fee=MILLIONTH.times(view.maker_fee),
-            taker_fee=MILLIONTH.times(view.taker_fee),
-            min_quantity=lot.times(view.min_quantity) or None,
-            min_value=quote_unit.times(view.min_value) or None,
-            prevent_self_trade=view.prevent_self_trade,
-            delisted=view.delisted,
-            revision=view.revision,
-        )
 
     @property
     def base(self) -> str:
@@ -179,6 +128,75 @@ class Pair:
         return EXACT.multiply(self.tick.times(ticks_times_lots), self.lot.size)
 
 
+@dataclass(frozen=True, slots=True)
+class Pair(PairSteps):
+    """A market, such as ETH/USDC. Quantities are in the base asset (ETH), prices and values in the quote asset (USDC).
+
+    Prices are multiples of ``tick``, and quantities of ``lot``: ``pair.tick.floor(price)`` and ``pair.lot.floor(…)``
+    round, and ``pair.tick.size`` is the decimal. If the pair is delisted and listed again, it gets a new ``revision``,
+    which can have other steps. ``earlier`` has those of the past revisions.
+
+    Fees are fractions of what an order receives. None stands for no limit, or for no trade so far. ``halted`` is also
+    True while the kill switch is on.
+    """
+
+    halted: bool
+    last_price: Decimal | None
+    min_price: Decimal
+    max_price: Decimal | None
+    max_quantity: Decimal | None
+    max_value: Decimal | None
+    collar_bps: int | None
+    reference_price: Decimal | None
+    maker_fee: Decimal
+    taker_fee: Decimal
+    min_quantity: Decimal | None
+    min_value: Decimal | None
+    prevent_self_trade: bool
+    delisted: bool
+    earlier: tuple[PairSteps, ...] = field(repr=False)
+
+    @classmethod
+    def of(cls, view: PairView, all_halted: bool = False) -> Pair:
+        *earlier, present = (_pair_steps(view.pair, steps) for steps in view.all_steps())
+        tick, lot, quote_unit = present.tick, present.lot, present.quote_unit
+        return cls(
+            name=view.pair,
+            tick=tick,
+            lot=lot,
+            base_unit=present.base_unit,
+            quote_unit=quote_unit,
+            halted=view.halted or all_halted,
+            last_price=tick.times(view.last_price) or None,
+            min_price=tick.times(view.min_price),
+            max_price=tick.times(_highest(view.max_price)) or None,
+            max_quantity=lot.times(_highest(view.max_quantity)) or None,
+            max_value=quote_unit.times(view.max_value) or None,
+            collar_bps=view.collar_bps or None,
+            reference_price=tick.times(view.reference_price) or None,
+            maker_fee=MILLIONTH.times(view.maker_fee),
+            taker_fee=MILLIONTH.times(view.taker_fee),
+            min_quantity=lot.times(view.min_quantity) or None,
+            min_value=quote_unit.times(view.min_value) or None,
+            prevent_self_trade=view.prevent_self_trade,
+            delisted=view.delisted,
+            revision=view.revision,
+            earlier=tuple(earlier),
+        )
+
+    def at(self, revision: int) -> PairSteps:
+        """Return the steps of the present or an earlier revision. Raises KeyError for another one."""
+        return self if revision == self.revision else {steps.revision: steps for steps in self.earlier}[revision]
+
+
+def _pair_steps(name: str, steps: Steps) -> PairSteps:
+    base, _, quote = name.partition("/")
+    tick, lot = steps_of(name, steps.tick, steps.lot)
+    base_unit = Step.of_asset(base, EXACT.divide(lot.size, steps.base_units))
+    quote_unit = Step.of_asset(quote, EXACT.divide(EXACT.multiply(tick.size, lot.size), steps.quote_units))
+    return PairSteps(name, tick, lot, base_unit, quote_unit, steps.revision)
+
+
 def _highest(limit: int) -> int:
     """Return an upper limit of the book, or 0 if it limits nothing."""
     return 0 if limit == MAX_INTEGER else limit
@@ -189,7 +207,7 @@ def steps_of(pair: str, tick: Amount, lot: Amount) -> tuple[Step, Step]:
     return Step(decimal_of(tick, "tick"), f"the tick of {pair}"), Step(decimal_of(lot, "lot"), f"the lot of {pair}")
 
 
-# The attribute of ``Pair`` that has the step of each unit. ``Listing.convert`` treats the last three itself.
+# The attribute of ``PairSteps`` that has the step of each unit. ``Listing.convert`` treats the last three itself.
 _STEPS = {
     Unit.TICKS: "tick", Unit.LOTS: "lot", Unit.BASE_UNITS: "base_unit", Unit.QUOTE_UNITS: "quote_unit",
     Unit.ASSET_UNITS: "asset", Unit.RECEIVED_UNITS: "received", Unit.MEAN_TICKS: "average",
@@ -206,18 +224,22 @@ class Listing:
         self.pairs = {view.pair: Pair.of(view, halted) for view in pairs}
         self.assets = {name: Step.of_asset(name, Decimal(f"1E-{places}")) for name, places in (decimals or {}).items()}
 
-    def may_be_outdated(self, pair: str) -> bool:
-        """Return whether the steps of a listed pair can have changed, because it had not traded."""
-        return pair in self.pairs and self.pairs[pair].last_price is None
+    def steps(self, pair: str, revision: int) -> PairSteps | None:
+        """Return the steps of a revision of a pair, or None if they are not listed."""
+        try:
+            return self.pairs[pair].at(revision)
+        except KeyError:
+            return None
 
     def has_other_steps(self, defined: PairDefined[int]) -> bool:
-        pair = self.pairs.get(defined.pair)
+        """Return whether a definition contradicts this listing, because a takeover has lost the listed one."""
+        pair = self.steps(defined.pair, defined.revision)
         return pair is not None and (pair.tick.size, pair.lot.size) != (Decimal(defined.tick), Decimal(defined.lot))
 
     def convert(self, record: Any) -> bool:
         """Replace the ticks, lots and units in an event, an order or a trade by decimals.
 
-        Return False, and change nothing, if its pair or its asset is not listed.
+        Return False, and change nothing, if the revision of its pair, or its asset, is not listed.
         """
         units = _units_of(record.__class__)
         if not units:
@@ -228,7 +250,7 @@ class Listing:
             for name, _, _ in units:
                 setattr(record, name, self.assets[record.asset].times(getattr(record, name)))
             return True
-        pair = self.pairs.get(record.pair)
+        pair = self.steps(record.pair, record.revision)
         if pair is None:
             return False
         for name, unit, is_upper_limit in units:

@@ -15,7 +15,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from orderbook.book import Discount, Number, Side, Suspension, TransferStatus, TransferType
 from orderbook.book.messages.field_types import AssetUnits, BaseUnits, Lots, QuoteUnits, Ticks
-from orderbook.client.pairs import EXACT, Pair, plain
+from orderbook.client.pairs import EXACT, PairSteps, plain
 
 T = TypeVar("T")
 
@@ -47,7 +47,7 @@ class Book:
     index: int
 
     @classmethod
-    def of(cls, pair: Pair, bids: Iterable[Sequence[int]], asks: Iterable[Sequence[int]], index: int) -> Book:
+    def of(cls, pair: PairSteps, bids: Iterable[Sequence[int]], asks: Iterable[Sequence[int]], index: int) -> Book:
         def levels(rows: Iterable[Sequence[int]]) -> list[Level[Decimal]]:
             return [Level(pair.tick.times(price), pair.lot.times(quantity), orders) for price, quantity, orders in rows]
 
@@ -171,6 +171,7 @@ class Trade(Generic[Number]):
     ask_trader: str
     bid_fee: BaseUnits[Number] | None
     ask_fee: QuoteUnits[Number] | None
+    revision: int = 0
 
 
 @dataclass(slots=True)
@@ -197,14 +198,15 @@ class Candle(Generic[Number]):
     simulated: bool = False
 
     @staticmethod
-    def of(pair: Pair, period: Mapping[str, Any]) -> Candle[Decimal]:
-        """Read a period of the history, which is in ticks and lots."""
+    def of(period: Mapping[str, Any]) -> Candle[Decimal]:
+        """Read a period of the history, which names its own tick and lot."""
+        tick, lot = Decimal(period["tick"]), Decimal(period["lot"])
         return Candle(
             start_ms=period["start_ms"],
             end_ms=period["end_ms"],
-            **{name: pair.tick.times(period[name]) for name in ("open", "high", "low", "close")},
-            **{name: pair.lot.times(period[name]) for name in ("quantity", "taker_bid_quantity")},
-            **{name: pair.value(period[name]) for name in ("value", "taker_bid_value")},
+            **{name: EXACT.multiply(tick, period[name]) for name in ("open", "high", "low", "close")},
+            **{name: EXACT.multiply(lot, period[name]) for name in ("quantity", "taker_bid_quantity")},
+            **{name: EXACT.multiply(EXACT.multiply(tick, period[name]), lot) for name in ("value", "taker_bid_value")},
             trades=period["trades"],
             complete=period.get("complete", True),  # an Exchange has no gaps
             simulated=period["simulated"],

@@ -18,6 +18,7 @@ from orderbook.book.messages.queries import (
     BookView,
     Page,
     PairView,
+    Steps,
     TraderView,
 )
 from orderbook.book.messages.raw_events import enum_in, known_from_json
@@ -98,7 +99,7 @@ def transferred_of(row: Document) -> book.Transferred[int]:
 
 
 def pairs_of(answer: Document) -> list[PairView]:
-    return _views(PairView, answer["pairs"])
+    return _views(PairView, [pair | {"earlier": _views(Steps, pair["earlier"])} for pair in answer["pairs"]])
 
 
 def joined(numbers: tuple[int, int] | list[int] | None) -> str | None:
@@ -144,7 +145,7 @@ def _views(kind: Any, documents: list[Document]) -> list[Any]:
 
 
 def _book(answer: Document) -> BookView:
-    return BookView(answer["pair"], [*map(tuple, answer["bids"])], [*map(tuple, answer["asks"])])
+    return BookView(answer["pair"], [*map(tuple, answer["bids"])], [*map(tuple, answer["asks"])], answer["revision"])
 
 
 def _fills(answer: Document) -> list[Any]:

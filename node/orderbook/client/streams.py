@@ -10,7 +10,7 @@ from orderbook.book import Side
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth, FeedBroken, ResumeToken
 
 T = TypeVar("T")
-Levels = tuple[Any, Any, int]  # bids, asks and their log index
+Levels = tuple[Any, Any, int, int]  # bids, asks, their log index, and the revision of the pair
 
 
 class Items(Protocol):
@@ -130,7 +130,7 @@ class LiveBook:
             if not self._changes.buffered:
                 bids, asks = (self._levels.side(self._pair, side, self._depth) for side in (Side.BID, Side.ASK))
                 index = item.sequence[0] - isinstance(item, BookSnapshot)  # a snapshot precedes its sequence
-                return bids, asks, index
+                return bids, asks, index, self._levels.revision(self._pair)
 
     async def wait(self, timeout: float) -> None:
         await self._changes.wait(timeout)

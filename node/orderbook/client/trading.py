@@ -234,9 +234,11 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         _check_id(id)
 
         async def command() -> Command:
-            found = None if quantity is None else await self._pair_of(id, trader, pair)
-            lots = None if found is None else _count(found.lot, quantity, "quantity")
-            return CancelOrder(id, lots, trader or self._trader, unless_filled)
+            if quantity is None:
+                return CancelOrder(id, None, trader or self._trader, unless_filled)
+            found = await self._pair_of(id, trader, pair)
+            lots = found.lot.count(quantity, "quantity")
+            return CancelOrder(id, lots, trader or self._trader, unless_filled, found.revision)
 
         return await self._run(command, key)
 
@@ -263,7 +265,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         async def command() -> Command:
             found = await self._pair_of(id, trader, pair)
             changes = _count(found.tick, price, "price"), _count(found.lot, quantity, "quantity")
-            return AmendOrder(id, *changes, trader or self._trader, only_reduce)
+            return AmendOrder(id, *changes, trader or self._trader, only_reduce, revision=found.revision)
 
         return await self._run(command, key)
 
@@ -292,7 +294,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         if isinstance(found, int):
             message = f"{id} is order {found}, which has finished and is no longer kept; a history has it"
             raise ApiRejected(404, {"code": "unknown_order", "message": message, "order_id": found})
-        return None if found is None else (await self._all_in_decimals([found], consistency))[0]
+        return None if found is None else await self._in_decimals(found)
 
     async def orders(
         self,
@@ -357,7 +359,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
     async def book(self, pair: str, depth: int = 10, *, consistency: Consistency = "strong") -> Book:
         """Return the best ``depth`` price levels of both sides, up to 1,000."""
         top, index = await self._ask(TopOfBook((await self._pair(pair)).name, _depth(depth)), consistency)
-        return Book.of(await self._present_pair(pair, consistency), top.bids, top.asks, index)
+        return Book.of(await self._steps(pair, top.revision), top.bids, top.asks, index)
 
     async def recent_fills(
         self, pair: str | None = None, *, consistency: Consistency = "strong"
@@ -372,7 +374,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         is the beginning of the log. Raises SubscriptionRejected.
         """
         items = await self._backend.subscribe(FeedKind.FILLS, await self._checked_pair(pair), _position(start))
-        return AsyncStream(items, self._fill_in_decimals)
+        return AsyncStream(items, self._in_decimals)
 
     async def events(
         self, pair: str | None = None, *, trader: str = "", start: Start = None
@@ -386,14 +388,14 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
             return await self._in_decimals(logged.typed)  # type: ignore[no-any-return]
 
         wanted = await self._checked_pair(pair), _position(start), trader or self._trader or None
-        await self._refresh_steps([pair] if pair else self._listing.pairs, "weak")
         return AsyncStream(await self._backend.subscribe(FeedKind.EVENTS, *wanted), convert)
 
     async def live_book(self, pair: str, depth: int = 10) -> AsyncStream[Book]:
         """Subscribe to the book of a pair. The first item is the present book, and each further one the newest."""
 
         async def convert(levels: Levels) -> Book:
-            return Book.of(await self._present_pair(pair, "weak"), *levels)
+            bids, asks, index, revision = levels
+            return Book.of(await self._steps(pair, revision), bids, asks, index)
 
         name, depth = (await self._pair(pair)).name, _depth(depth)
         return AsyncStream(LiveBook(await self._backend.subscribe(FeedKind.BOOK, name, None), name, depth), convert)
@@ -466,9 +468,8 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         """
         if interval not in INTERVALS:
             raise ValueError(f"interval must be one of {', '.join(INTERVALS)}, not {interval!r}")
-        found = await self._present_pair(pair, "weak")
-        rows = await self._history("candles", pair, start_ms, end_ms, limit, {"interval": interval})
-        return [Candle.of(found, row) for row in rows]
+        wanted = await self._checked_pair(pair), start_ms, end_ms, limit, {"interval": interval}
+        return [Candle.of(row) for row in await self._history("candles", *wanted)]
 
     # --- accounts -----------------------------------------------------------------------------------------------------
 
@@ -499,6 +500,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         """List a pair in one step: ``define_pair("ETH/USDC", tick="0.01", lot="0.001", taker_fee="0.1%")``.
 
         The settings are those of ``change_pair``. A ``halted`` pair trades after ``resume``. A repeat changes nothing.
+        A delisted pair is listed again, with the same or another tick and lot.
         """
         async with self._command_lock:
             if settings:
@@ -517,13 +519,14 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         "none" removes a limit.
         """
         async with self._command_lock:
-            fields = read_settings(await self._present_pair(pair, "strong"), settings)
+            found = await self.pair(pair)
+            fields = read_settings(found, settings)
             if not fields:
                 raise ValueError("change_pair needs at least one limit or fee")
-            return await self._run_with_new_key(ChangePair(pair, **fields))
+            return await self._run_with_new_key(ChangePair(pair, revision=found.revision, **fields))
 
     async def delist_pair(self, pair: str) -> Result:
-        """Close a halted pair without orders. Its past stays readable. If it never traded, its name is free again."""
+        """Close a halted pair without orders. Its past stays readable, and ``define_pair`` lists it again."""
         return await self._administer(DelistPair(pair))
 
     async def halt(self, pair: str | None = None, *, cancel: bool = False) -> Result:

@@ -8,9 +8,10 @@ kind        fields
 SUBSCRIBED  incarnation, index, ordinal: the feed starts at this sequence
 EVENTS      [[log index, log time in ms, [[ordinal, event], ...]], ...]: the events of one or more entries;
             whether more events of the last entry may follow
-BOOK        pair, bids, asks: all price levels at the start, as [[price, quantity, orders], ...], best first
+BOOK        pair, bids, asks, revision: all price levels at the start, as [[price, quantity, orders], ...], best first
 LEVELS      log index, log time in ms, [[pair, side, price, quantity, orders], ...]: the sum of the changes to
-            each price level, from the end of the previous frame through this index
+            each price level, from the end of the previous frame through this index; {pair: revision} for the pairs
+            that were listed again. After the changes, all their levels count in the ticks and lots of that revision
 MARK        index: everything before (index, 0) was sent. Sent at least once a second, also as a heartbeat
 GAP         index: the requested events are gone; this node has those from (index, 0) on. The last frame
 RESET       incarnation, index: the group was recovered, and has another incarnation than requested. The last frame
@@ -101,8 +102,8 @@ class FeedFrameKind(IntEnum):
 FIELDS: dict[int, tuple[type, ...]] = {
     FeedFrameKind.SUBSCRIBED: (bytes, int, int),
     FeedFrameKind.EVENTS: (list, bool),
-    FeedFrameKind.BOOK: (str, list, list),
-    FeedFrameKind.LEVELS: (int, int, list),
+    FeedFrameKind.BOOK: (str, list, list, int),
+    FeedFrameKind.LEVELS: (int, int, list, dict),
     FeedFrameKind.MARK: (int,),
     FeedFrameKind.GAP: (int,),
     FeedFrameKind.RESET: (bytes, int),
@@ -147,6 +148,7 @@ def unpack_feed_frame(data: bytes) -> list[Any] | None:
         _check_entries(fields[0])
     elif kind == FeedFrameKind.LEVELS:
         _check_rows(name, fields[2], _LEVEL_ROW)
+        _check_rows(name, [[*item] for item in fields[3].items()], (str, int))
     elif kind == FeedFrameKind.BOOK:
         _check_rows(name, fields[1], _BOOK_ROW)
         _check_rows(name, fields[2], _BOOK_ROW)

@@ -130,6 +130,7 @@ PathId = Annotated[int, Field(ge=1, le=MAX_INTEGER, description="id of the order
 QueryTrader = Annotated[Name, Field(description="by default the client itself; only admins can name others")]
 QueryPair = Annotated[PairName, Field(description="by default all pairs")]
 QueryQuantity = Annotated[int, Field(ge=1, le=MAX_INTEGER, description="lots"), BeforeValidator(whole_number)]
+QueryRevision = Annotated[Revision, BeforeValidator(whole_number)]
 QueryIndex = Annotated[int, Field(ge=0, le=MAX_MEMBER_ID), BeforeValidator(whole_number)]
 QueryDepth = Annotated[int, Field(ge=1, le=1000, description="price levels per side"), BeforeValidator(whole_number)]
 QueryLimit = Annotated[int, Field(ge=1, le=10_000, description="maximum number of rows"), BeforeValidator(whole_number)]

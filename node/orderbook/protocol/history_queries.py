@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import hmac
 from hashlib import sha256
-from typing import NamedTuple
 
 from msgspec import Struct
 
+from orderbook.book.messages.queries import Steps
 from orderbook.protocol.periods import Period
 
 PATH = "/v1/query"
@@ -92,20 +92,16 @@ class Audit(Struct, frozen=True, tag=True):
     trader: str | None = None
 
 
-class Steps(NamedTuple):
-    """The tick and the lot of a pair, and the units in a lot and in a tick times a lot."""
-
-    tick: str
-    lot: str
-    base_units: int
-    quote_units: int
+def revision_name(pair: str, revision: int) -> str:
+    """Return the name under which the trades of a revision are summed, such as ETH/USDC or ETH/USDC#2."""
+    return f"{pair}#{revision}" if revision else pair
 
 
 class OfPeriod(Struct, frozen=True, tag=True):
     """The figures of the group are those at ``Request.node``. With ``as_csv``, the answer has the key "csv"."""
 
     period: Period
-    pairs: dict[str, Steps]
+    pairs: dict[str, Steps]  # by ``revision_name``
     decimals: dict[str, int]
     balances: dict[str, int]  # free and held together
     as_csv: bool

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -59,17 +59,20 @@ class BookSnapshot(NamedTuple):
     pair: str
     bids: list[tuple[int, int, int]]
     asks: list[tuple[int, int, int]]
+    revision: int = 0
 
 
 class BookDelta(NamedTuple):
     """The changes of price levels by one or more log entries. ``sequence`` and ``time_ms`` are those of the last one.
 
     Quantities and orders are differences. A level with no orders left is gone. ``Depth`` applies the changes.
+    ``revisions`` has the pairs that were listed again. After the changes, all their levels count in the new revision.
     """
 
     sequence: EventSequence
     time_ms: int
     changes: list[LevelChange]
+    revisions: Mapping[str, int] = {}
 
 
 class Depth:
@@ -77,6 +80,7 @@ class Depth:
 
     def __init__(self) -> None:
         self._levels: defaultdict[tuple[str, Side], SortedDict] = defaultdict(SortedDict)  # price: (quantity, orders)
+        self._revisions: dict[str, int] = {}
 
     def apply(self, item: BookSnapshot | BookDelta) -> None:
         """Replace the levels of a pair by a snapshot, or apply changes to them."""
@@ -85,7 +89,9 @@ class Depth:
                 self._levels[item.pair, side] = SortedDict(
                     {price: (quantity, orders) for price, quantity, orders in rows}
                 )
+            self._revisions[item.pair] = item.revision
             return
+        self._revisions.update(item.revisions)
         for pair, side, price, quantity, orders in item.changes:
             levels = self._levels[pair, side]
             old_quantity, old_orders = levels.get(price, (0, 0))
@@ -93,6 +99,10 @@ class Depth:
                 levels[price] = (old_quantity + quantity, old_orders + orders)
             else:
                 levels.pop(price, None)
+
+    def revision(self, pair: str) -> int:
+        """Return the revision in whose ticks and lots the levels of a pair count."""
+        return self._revisions.get(pair, 0)
 
     def side(self, pair: str, side: Side, limit: int | None = None) -> list[tuple[int, int, int]]:
         """Return up to ``limit`` levels of one side as (price, quantity, orders), best first."""

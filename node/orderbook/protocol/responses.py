@@ -329,6 +329,7 @@ class BookResponse(f.Document):
     pair: f.PairName
     bids: list[Level]
     asks: list[Level]
+    revision: f.Revision
 
 
 Fill: Any = create_model(
@@ -352,6 +353,16 @@ class FillsResponse(f.Document):
             "only the latest `fills_kept` of a pair. /v1/streams/fills may have older ones"
         ),
     ]
+
+
+class Steps(f.Document):
+    """The tick and the lot that a pair had before it was listed again."""
+
+    tick: f.Decimal
+    lot: f.Decimal
+    base_units: Annotated[f.Amount, Field(description="units of the base asset in a lot")]
+    quote_units: Annotated[f.Amount, Field(description="units of the quote asset in a tick times a lot")]
+    revision: f.Revision
 
 
 class Pair(f.Document):
@@ -378,6 +389,8 @@ class Pair(f.Document):
     halted: bool
     delisted: bool
     revision: f.Revision
+    has_traded: Annotated[bool, Field(description="in this revision or an earlier one")]
+    earlier: Annotated[list[Steps], Field(description="the earlier revisions, oldest first")]
 
 
 class PairsResponse(f.Document):

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 from pydantic import Field
 from pydantic.alias_generators import to_camel
 
-from orderbook.book.messages.constants import DEFAULT_DECIMALS, MAX_DECIMALS, MAX_UNCONFIRMED_DECIMALS
+from orderbook.book.messages.constants import DEFAULT_DECIMALS, MAX_DECIMALS, MAX_REVISION, MAX_UNCONFIRMED_DECIMALS
 from orderbook.book.messages.names import collision, symbol_of
 from orderbook.client.pair_settings import NO_LIMIT
 from orderbook.protocol import patterns
@@ -144,7 +144,7 @@ def _is_in(asset: str, *limits: str) -> Rule:
 
 
 class Pair(Model):
-    """A trading pair. Only its limits and fees can be changed."""
+    """A trading pair. Its limits and fees can be changed at any time, and the rest with a new revision."""
 
     base: AssetName
     """The asset that is bought and sold, such as ETH."""
@@ -170,6 +170,9 @@ class Pair(Model):
     start_halted: bool = False
     """Whether the pair starts halted, until `kubectl orderbook admin resume`. A later change has no effect."""
 
+    revision: Annotated[int, Field(ge=0, le=MAX_REVISION)] = 0
+    """Raise it to list the pair again after it is delisted, with the same or another tickSize and lotSize."""
+
     rules = (
         _is_in("base", "min_quantity", "max_quantity"),
         _is_in("quote", "min_price", "max_price", "reference_price", "min_value", "max_value"),
@@ -179,20 +182,13 @@ class Pair(Model):
             lambda pair: pair.base != pair.quote,
             ".quote",
         ),
-        Rule(
-            "self.tickSize == oldSelf.tickSize",
-            "tickSize is immutable, because resting orders use it; define another pair instead",
-            path=".tickSize",
-        ),
-        Rule(
-            "self.lotSize == oldSelf.lotSize",
-            "lotSize is immutable, because resting orders use it; define another pair instead",
-            path=".lotSize",
-        ),
-        Rule(
-            "self.fillsKept == oldSelf.fillsKept",
-            "fillsKept is immutable, because it is part of the replicated state",
-            path=".fillsKept",
+        *(
+            Rule(
+                f"self.{name} == oldSelf.{name} || self.revision != oldSelf.revision",
+                f"{name} is fixed while the pair is listed; also raise revision, and then delist the pair",
+                path=f".{name}",
+            )
+            for name in ("tickSize", "lotSize", "fillsKept")
         ),
     )
 

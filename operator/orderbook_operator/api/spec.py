@@ -292,7 +292,7 @@ class Spec(Model):
 
     pairs: Annotated[tuple[Pair, ...], Field(max_length=MAX_PAIRS), ListMap("base", "quote")] = ()
     """Trading pairs. A pair that is removed here keeps trading with its last settings; to close it, halt and delist it
-    with `kubectl orderbook`. The operator never defines a delisted pair again."""
+    with `kubectl orderbook`. The operator lists a delisted pair again only if its revision is raised."""
 
     storage: Storage = Storage()
     """Volumes of the members."""

@@ -189,4 +189,5 @@ def _member(member: responses.GroupMember) -> ObservedMember:
 def _pair(pair: responses.Pair) -> PairDefinition:
     base, _, quote = pair.pair.partition("/")
     limits = tuple((name, int(getattr(pair, name))) for name in LIMITS)
-    return PairDefinition(base, quote, pair.tick, pair.lot, limits, pair.halted, pair.last_price != 0, pair.delisted)
+    state = pair.halted, pair.has_traded, pair.delisted, pair.revision, pair.last_price != 0
+    return PairDefinition(base, quote, pair.tick, pair.lot, limits, *state)

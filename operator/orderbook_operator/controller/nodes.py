@@ -211,13 +211,16 @@ class NodeClients:
 
     async def define_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:
         document = {"pair": f"{pair.base}/{pair.quote}", "tick": pair.tick, "lot": pair.lot, **_limits(pair)}
-        document |= {"halted": pair.halted, "unless_delisted": True}  # it may have been delisted since the observation
+        document |= {
+            "halted": pair.halted,
+            "revision": pair.revision,
+        }  # it may have been delisted since the observation
         await self._change(access, pod, address, "POST", "/v1/pairs", document, self._key())
 
     async def change_pair(self, access: NodeAccess, pod: str, address: str, pair: PairDefinition) -> None:
         limits = {name: value for name, value in _limits(pair).items() if name in LIMITS}
         path = f"/v1/pairs/{quote(pair.base, safe='')}/{quote(pair.quote, safe='')}"
-        await self._change(access, pod, address, "PATCH", path, limits, self._key())
+        await self._change(access, pod, address, "PATCH", path, limits | {"revision": pair.revision}, self._key())
 
     async def recover(self, access: NodeAccess, pod: str, address: str, recovery: Recover) -> None:
         body = {"last_term": recovery.last_term, "last_index": recovery.last_index, "force": recovery.force}

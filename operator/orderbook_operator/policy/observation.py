@@ -147,6 +147,8 @@ class PairDefinition(NamedTuple):
     halted: bool = False
     has_traded: bool = False
     delisted: bool = False
+    revision: int = 0
+    has_last_price: bool = False  # this revision has traded
 
 
 class ArchiveProblem(NamedTuple):

@@ -1,8 +1,10 @@
 """The assets and pairs of the spec, compared with those in the order book.
 
-They are defined, and the limits and fees of pairs are updated. They are never removed, and decimals, tick, lot and the
-number of kept fills never change. Defining one twice has no effect. A delisted pair is never defined again, and what
-the book would reject is reported instead of sent.
+They are defined, and the limits and fees of pairs are updated. They are never removed, and decimals never change.
+Defining one twice has no effect. What the book would reject is reported instead of sent.
+
+Only an administrator delists a pair, because that cancels orders. The operator lists it again if the spec has a greater
+revision than the book. The pair then gets that revision, so the same spec never undoes a later delisting.
 
 The order matters: a book with a pair cannot get accounts, and a pair gives its unknown assets the default decimals.
 """
@@ -93,22 +95,38 @@ def _limits(pair: Pair, market: Market) -> dict[str, int]:
 
 
 def _pair(pair: Pair, known: PairDefinition | None, market: Market) -> Plan:
-    """Define or change a pair."""
-    if known is not None and known.delisted:
-        advice = "" if known.has_traded else ", or define it again with `kubectl orderbook pairs`"
-        return wait(Reason.PAIR_REFUSED, f"{pair.name} is delisted; remove it from the spec{advice}")
-    if known is not None and (known.tick, known.lot) != (pair.tick_size, pair.lot_size):
-        message = f"{pair.name} has tick {known.tick} and lot {known.lot}, which cannot be changed"
-        return wait(Reason.PAIR_DIFFERS, message)
+    """Define a pair, list it again, or change it."""
+    if known is not None and (obstacle := _obstacle(pair, known)) is not None:
+        return obstacle
+    listed = None if known is None or known.delisted else known
     try:
         limits = _limits(pair, market)
     except ValueError as error:
         return wait(Reason.PAIR_REFUSED, f"{pair.name}: {error}")
-    if known is not None and known.has_traded:
+    if listed is not None and listed.has_last_price:
         del limits["reference_price"]  # each trade clears it, and setting it again would move the collar back
     terms = (("fills_kept", pair.fills_kept), *limits.items())
     target = PairDefinition(pair.base, pair.quote, str(pair.tick_size), str(pair.lot_size), terms, pair.start_halted)
-    if known is None:
+    if listed is None:
         problem = _collision(market, pair.name, pair.base, pair.quote)
-        return wait(Reason.PAIR_REFUSED, problem) if problem else do(DefinePair(target))
-    return NOTHING if limits.items() <= set(known.limits) else do(ChangePair(target))
+        return (
+            wait(Reason.PAIR_REFUSED, problem) if problem else do(DefinePair(target._replace(revision=pair.revision)))
+        )
+    return (
+        NOTHING if limits.items() <= set(listed.limits) else do(ChangePair(target._replace(revision=listed.revision)))
+    )
+
+
+def _obstacle(pair: Pair, known: PairDefinition) -> Plan | None:
+    """Return what an administrator must do before the pair in the book can match the spec, or None."""
+    raise_it = f"set its revision to {known.revision + 1}"
+    if known.delisted:
+        message = f"{pair.name} is delisted; remove it from the spec, or {raise_it} to list it again"
+        return wait(Reason.PAIR_REFUSED, message) if pair.revision <= known.revision else None
+    if pair.revision > known.revision:
+        message = f"{pair.name} has revision {known.revision}; halt and delist it, so that it can get {pair.revision}"
+        return wait(Reason.PAIR_DIFFERS, message)
+    if (known.tick, known.lot) != (pair.tick_size, pair.lot_size):
+        message = f"{pair.name} has tick {known.tick} and lot {known.lot}; to change them, {raise_it} and delist it"
+        return wait(Reason.PAIR_DIFFERS, message)
+    return None

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from orderbook.book import Fill, Side
 from orderbook.book.messages.levels import LevelChange
+from orderbook.book.messages.queries import PairView
 from orderbook.cli.watch.market_view import CHANGE_SHOWN_MS, NOTE_SHOWN_MS, Level, MarketView, Trade
-from orderbook.client.pairs import steps_of
+from orderbook.client.pairs import Pair
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Gap
 
 PAIR = "A/B"
 
 
 def view(depth: int = 10) -> MarketView:
-    made = MarketView(PAIR, *steps_of(PAIR, "0.5", "1"), depth)
+    made = MarketView(Pair.of(PairView(PAIR, "0.5", "1", 0, 9, 1, 9, False)), depth)
     made.update(BookSnapshot((1, 0), PAIR, [(10, 4, 1), (9, 2, 2)], [(12, 5, 1)]), 0)
     return made
 

@@ -58,7 +58,7 @@ def test_a_pair_is_defined_before_the_line_that_first_names_it(lines: list[Line]
 def test_known_pairs_are_defined_by_a_preamble() -> None:
     first, second = divide([place(1), place(2)], [PairSpec("A/B", "0.01")], BatchLimits(100))
     assert first.is_preamble and first.lines == [NO_LINE]
-    assert rows([first]) == [DefinePair(PairSpec("A/B", "0.01", unless_delisted=True)).encoded()]
+    assert rows([first]) == [DefinePair(PairSpec("A/B", "0.01", revision=0)).encoded()]
     assert second.lines == [1, 2] and not second.is_preamble
 
 

@@ -95,7 +95,12 @@ def test_each_set_of_names_in_a_model_that_the_client_reads_may_get_a_further_on
 
 def hide_acceptances(later: LaterVersion) -> None:
     """Turn each ``accepted`` into an unknown kind, and add a field to all else."""
-    later.change_event = lambda raw: [LATER, raw[1]] if raw[0] == EventKind.ACCEPTED else [*raw, "later"]
+
+    def longer(raw: Any) -> list[Any]:
+        omitted = [0] if raw[0] == EventKind.FILL else []  # its revision
+        return [*raw, *omitted, "later"]
+
+    later.change_event = lambda raw: [LATER, raw[1]] if raw[0] == EventKind.ACCEPTED else longer(raw)
     later.change_object = lambda found: found | ({"event": "later"} if found.get("event") == "accepted" else {})
 
 

@@ -1,11 +1,13 @@
 """Limits and fees as people write them, and clients whose pair was defined again."""
 
+from collections.abc import Callable
 from decimal import Decimal
+from typing import Any
 
 import pytest
 
 from orderbook import CommandRejected, Exchange
-from orderbook.book import DefinePair, DelistPair, FindOrder, HaltPair, Order, PairSpec, PlaceOrder
+from orderbook.book import DefinePair, DelistPair, Fill, FindOrder, HaltPair, Order, PairSpec, PlaceOrder
 from orderbook.client.pair_settings import parse_settings, written_settings
 
 PAIR = "ETH/USDC"
@@ -54,8 +56,62 @@ def test_an_order_with_an_outdated_tick_is_rejected_once() -> None:
     with pytest.raises(CommandRejected, match="now has tick"):
         exchange.place("ask", PAIR, 1, 30)
     exchange.place("ask", PAIR, 1, 30)
-    assert [order.price for order in exchange.past_orders(PAIR)] == [30]
+    assert [order.price for order in exchange.past_orders(PAIR)] == [7, 30]
     assert not redefined().place("ask", PAIR, 1, "30.25").rejected
+
+
+def traded_in_two_revisions() -> Exchange:
+    """Return a client that has only read the first revision. The order 5 is open in the second one."""
+    exchange = Exchange(tick="0.05", lot=2, trader="bob")
+    exchange.place("bid", PAIR, 4, "30.05")
+    exchange.place("ask", PAIR, 4, "30.05")
+    assert exchange.pair(PAIR).last_price
+    orders = Order(5, PAIR, "ask", 1501, 9, "bob", revision=1), Order(6, PAIR, "bid", 1501, 1, "bob", revision=1)
+    define = DefinePair(PairSpec(PAIR, "0.02", "0.5"))
+    exchange.execute_many([HaltPair(PAIR), DelistPair(PAIR), define, *map(PlaceOrder, orders)])
+    return exchange
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        lambda exchange: exchange.recent_fills(PAIR),
+        lambda exchange: exchange.trades(PAIR),
+        lambda exchange: exchange.fills(start=(0, 0)).available(),
+        lambda exchange: [event for event in exchange.events(start=(0, 0)).available() if isinstance(event, Fill)],
+        lambda exchange: exchange.finished_orders()[::-2],
+        lambda exchange: exchange.past_orders()[::3],
+    ],
+)
+def test_each_record_keeps_the_values_of_its_own_revision(read: Callable[[Exchange], list[Any]]) -> None:
+    exchange = traded_in_two_revisions()
+    for _ in "outdated", "present":
+        assert [(str(row.price), str(row.quantity)) for row in read(exchange)] == [("30.05", "4"), ("30.02", "0.5")]
+
+
+def test_a_candle_sums_the_trades_of_two_revisions_exactly() -> None:
+    [candle] = traded_in_two_revisions().candles(PAIR)
+    figures = candle.open, candle.high, candle.low, candle.close, candle.quantity, candle.value, candle.taker_bid_value
+    assert figures == tuple(map(Decimal, ("30.05", "30.05", "30.02", "30.02", "4.5", "135.21", "15.01")))
+
+
+def test_a_client_with_the_steps_of_a_traded_pair_never_misreads_the_new_ones() -> None:
+    assert traded_in_two_revisions().book(PAIR).asks == [(Decimal("30.02"), 4, 1)]
+    assert traded_in_two_revisions().live_book(PAIR).next(1).asks == [(Decimal("30.02"), 4, 1)]
+    assert traded_in_two_revisions().cancel(5).events[0].quantity == 4
+    assert traded_in_two_revisions().cancel(5, 2).events[0].open == 2
+    assert traded_in_two_revisions().change_pair(PAIR, max_price=50).events[0].max_price == 50
+    with pytest.raises(CommandRejected, match="now has tick"):
+        traded_in_two_revisions().place("bid", PAIR, 2, 30)
+
+
+def test_simulated_traders_continue_in_a_pair_that_is_listed_again() -> None:
+    exchange = Exchange()
+    exchange.simulate(10)
+    exchange.sleep(2)
+    exchange.execute_many([HaltPair(PAIR, cancel=True), DelistPair(PAIR), DefinePair(PairSpec(PAIR, "0.02", "0.01"))])
+    exchange.sleep(10)
+    assert exchange.recent_fills()[-1].revision == 1
 
 
 def test_reads_and_amends_use_the_present_tick() -> None:

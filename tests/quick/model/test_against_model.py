@@ -3,16 +3,17 @@
 import re
 from collections import Counter
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
 from orderbook import book
-from orderbook.book import DefinePair, Order, OrderType, PairSpec, PlaceOrder, Side, TimeInForce
+from orderbook.book import DefinePair, Order, OrderType, PairSpec, PlaceOrder, Side, TimeInForce, typed
 from raftgroup.roles import Role
 from support.book.comparison import Comparison
 from support.book.event_invariants import EVENT_NAMES
 from support.book.model.state import MAX_INTEGER
-from support.book.streams import HARD_STATES, MAGNITUDES, run_streams
+from support.book.streams import HARD_STATES, MAGNITUDES, PAIRS, Stream, run_streams
 from support.paths import ROOT
 
 PAIR = "ETH/USDC"
@@ -21,7 +22,7 @@ NEED_LARGE_BOOKS = {  # see the tests below
     f"rejected {reason}" for reason in ("level_full", "too_many_pairs", "too_many_assets", "too_many_mailboxes")
 }
 RESTRICTIONS = {"tokens_revoked", "rejected withdrawals_frozen"}
-LISTINGS = {"pair_delisted", "pair_revised"} | {
+LISTINGS = {"pair_delisted"} | {
     f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision", "name_collides")
 }
 # These depend on the seed; see the tests below.
@@ -84,15 +85,51 @@ def test_the_number_of_mailboxes_is_bounded() -> None:
     assert comparison.seen["rejected too_many_mailboxes"] == 2
 
 
+class RelistingStream(Stream):
+    """Often delists its pairs and lists them again. Most commands name the revision from before their batch."""
+
+    def command(self) -> Any:
+        pair = self._state.pairs[self._pick(*PAIRS)]
+        if pair.delisted:
+            return DefinePair(PairSpec(pair.name, self._pick("1", "2", "5"), self._pick("1", "10"), 3))
+        if self._chance(0.5 if pair.halted else 0.02):
+            return book.DelistPair(pair.name) if pair.halted else book.HaltPair(pair.name, cancel=True)
+        return self._revised(super().command())
+
+    def _revised(self, command: Any) -> Any:
+        for inner in "order", "command":
+            if getattr(command, inner, None):
+                return replace(command, **{inner: self._revised(getattr(command, inner))})
+        if not hasattr(command, "revision") or self._chance(0.05):
+            return command
+        named = (order.pair for order in self._state.orders if command.id in (order.id, order.client_order_id))
+        pair = self._state.pairs.get(getattr(command, "pair", "")) or next(
+            named if hasattr(command, "id") else iter(()), None
+        )
+        return replace(command, revision=pair.revision) if pair else command
+
+
+@pytest.mark.parametrize("accounts", [False, True])
+def test_streams_have_the_same_results_in_pairs_that_are_listed_again(accounts: bool) -> None:
+    stream = RelistingStream(1, accounts=accounts)
+    stream.run(250)
+    events = [typed(event, (0, 0)) for packed, _ in stream.comparison.results for event in packed]
+    revised = {event.kind.name.lower() for event in events if getattr(event, "revision", 0)}
+    assert revised >= {"accepted", "fill", "cancelled", "amended", "report", "pair_defined", "pair_changed"}
+    assert stream.comparison.seen["rejected wrong_revision"]
+
+
 def test_pairs_are_delisted_and_defined_again() -> None:
     comparison, order = Comparison(), Order(None, PAIR, Side.BID, 1, 1, "bob", client_order_id="a")
     delist = [book.DelistPair(PAIR), book.HaltPair(PAIR, cancel=True), book.DelistPair(PAIR), PlaceOrder(order)]
-    trade = [PlaceOrder(Order(None, PAIR, side, 1, 1, "bob", revision=1)) for side in Side]
+    trade = [PlaceOrder(Order(None, PAIR, side, 1, 1, "bob", revision=5)) for side in Side]
     for batch in (
         [DefinePair(PairSpec(PAIR)), DefinePair(PairSpec("ETHU/SDC")), PlaceOrder(order), *delist],
-        [DefinePair(PairSpec(PAIR, unless_delisted=True)), DefinePair(PairSpec(PAIR)), *delist],
-        [DefinePair(PairSpec(PAIR, "2")), PlaceOrder(order), *trade, *delist],
-        [DefinePair(PairSpec(PAIR, "2")), book.ResumePair(PAIR), trade[0]],
+        [DefinePair(PairSpec(PAIR, revision=0)), DefinePair(PairSpec(PAIR)), *delist],
+        [DefinePair(PairSpec(PAIR, "2", revision=5)), PlaceOrder(order), *trade, *delist],
+        [DefinePair(PairSpec(PAIR, "2")), book.ResumePair(PAIR), trade[0], *delist],
+        [DefinePair(PairSpec(PAIR.lower())), *(DefinePair(PairSpec(PAIR, revision=n)) for n in (6, 1025, 1024))],
+        [*delist, DefinePair(PairSpec(PAIR))],
     ):
         comparison.batch(batch)
         comparison.restore()

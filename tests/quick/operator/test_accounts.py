@@ -52,7 +52,7 @@ def test_the_reference_price_is_left_alone_after_the_first_trade(last_price: int
 @pytest.mark.parametrize(
     ("known", "limits", "message"),
     [
-        ({"delisted": True}, {}, "ETH/USDC is delisted; remove it from the spec, or define it again"),
+        ({"delisted": True}, {}, "ETH/USDC is delisted; remove it from the spec, or set its revision to 1"),
         ({"pair": "ET/HUSDC"}, {}, "ETH/USDC and ET/HUSDC would both be ETHUSDC"),
         ({}, {"maxPrice": "1.005 USDC"}, "ETH/USDC: max_price 1.005 is not a multiple of the tick"),
     ],
@@ -62,6 +62,40 @@ def test_what_the_book_would_reject_is_reported_and_not_sent(known: Any, limits:
     plan = planned({"pairs": [{**ETH, "limits": limits}]}, pairs=pairs)
     assert not plan.actions and [wait.reason for wait in plan.waits] == [Reason.PAIR_REFUSED]
     assert plan.waits[0].message.startswith(message)
+
+
+def planned_for_revision(revision: int, tick: str = "0.5", /, **known: Any) -> Any:
+    pairs, _ = parse_market(node_servers.market(node_servers.pair(**known)))
+    wanted = {**ETH, "tickSize": tick, "revision": revision, "limits": {"referencePrice": "5"}}
+    return planned({"pairs": [wanted]}, pairs=pairs)
+
+
+@pytest.mark.parametrize("tick", ["0.01", "0.5"])
+def test_a_greater_revision_lists_a_pair_again_after_an_administrator_has_delisted_it(tick: str) -> None:
+    waiting = planned_for_revision(3, tick, revision=1)
+    assert not waiting.actions and waiting.waits[0].reason is Reason.PAIR_DIFFERS
+    assert waiting.waits[0].message == "ETH/USDC has revision 1; halt and delist it, so that it can get 3"
+    [defined] = planned_for_revision(3, tick, revision=1, delisted=True, has_traded=True, last_price=9).actions
+    assert isinstance(defined, DefinePair) and (defined.pair.tick, defined.pair.revision) == (tick, 3)
+    assert dict(defined.pair.limits)["reference_price"] == {"0.01": 500, "0.5": 10}[tick]
+
+
+@pytest.mark.parametrize("revision", [2, 3])
+def test_a_spec_never_undoes_the_delisting_of_its_own_or_a_later_revision(revision: int) -> None:
+    plan = planned_for_revision(2, revision=revision, delisted=True)
+    assert not plan.actions and f"set its revision to {revision + 1}" in plan.waits[0].message
+
+
+def test_a_new_group_gets_the_revision_of_the_spec() -> None:
+    [defined] = planned({"pairs": [{**ETH, "revision": 2}]}, pairs=()).actions
+    assert isinstance(defined, DefinePair) and defined.pair.revision == 2
+
+
+def test_limits_are_changed_in_the_steps_of_the_revision_that_the_book_has() -> None:
+    [change] = planned_for_revision(0, "0.01", revision=2, has_traded=True).actions
+    assert isinstance(change, ChangePair) and change.pair.revision == 2
+    assert dict(change.pair.limits)["reference_price"] == 500, "this revision has not traded"
+    assert not planned_for_revision(0, "0.5", revision=2).actions
 
 
 def test_a_pair_may_start_halted_and_is_left_alone_after_its_removal_from_the_spec() -> None:

@@ -201,6 +201,7 @@ async def test_a_follower_is_not_accepted_as_the_leader(nodes: NodeClients, lead
 
 async def test_changes_are_sent_in_the_format_of_the_api(nodes: NodeClients, leader: NodeServer) -> None:
     at, pair = leader.address, PairDefinition("ETH", "USDC", "0.01", "0.001", (("max_quantity", 5), ("fills_kept", 10)))
+    pair = pair._replace(revision=2)
     await nodes.change_members(PLAIN, "eth-0", at, [Member("eth-0", 7)], [Member("eth-1", 8)], 12)
     await nodes.transfer(PLAIN, "eth-0", at, "eth-1")
     await nodes.define_pair(PLAIN, "eth-0", at, pair)
@@ -223,9 +224,9 @@ async def test_changes_are_sent_in_the_format_of_the_api(nodes: NodeClients, lea
             "POST",
             "/v1/pairs",
             {"pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "max_quantity": 5, "fills_kept": 10}
-            | {"halted": False, "unless_delisted": True},
+            | {"halted": False, "revision": 2},
         ),
-        ("PATCH", "/v1/pairs/ETH/USDC", {"max_quantity": 5}),
+        ("PATCH", "/v1/pairs/ETH/USDC", {"max_quantity": 5, "revision": 2}),
         ("POST", "/v1/recovery", {"name": "eth-0", "id": "7", "last_term": 3, "last_index": 40, "force": True}),
         ("POST", "/v1/group/promote", {"token": "7-00ff", "supersede": True}),
     ]

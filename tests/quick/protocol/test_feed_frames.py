@@ -8,8 +8,8 @@ from orderbook.protocol.feed_frames import FIELDS, FeedFrameKind, MalformedFeedF
 SAMPLES = {
     FeedFrameKind.SUBSCRIBED: [b"i" * 16, 7, 3],
     FeedFrameKind.EVENTS: [[[7, 1_000, [[0, [1, 0, "x"]], [4, [3, 1]]]], [9, 1_001, [[0, [1]]]]], False],
-    FeedFrameKind.BOOK: ["ETH/USDC", [[10, 5, 1]], []],
-    FeedFrameKind.LEVELS: [7, 1_000, [["ETH/USDC", 1, 10, -5, -1]]],
+    FeedFrameKind.BOOK: ["ETH/USDC", [[10, 5, 1]], [], 0],
+    FeedFrameKind.LEVELS: [7, 1_000, [["ETH/USDC", 1, 10, -5, -1]], {"ETH/USDC": 1}],
     FeedFrameKind.MARK: [8],
     FeedFrameKind.GAP: [4],
     FeedFrameKind.RESET: [b"i" * 16, 4],
@@ -36,7 +36,7 @@ def test_the_error_names_the_kind_and_the_field(kind):
             fields[position] = wrong
             with pytest.raises(MalformedFeedFrame, match=f"field {position} of {kind.name}"):
                 unpack_feed_frame(pack_feed_frame(kind, *fields))
-        assert wanted in (int, str, bytes, list, bool)
+        assert wanted in (int, str, bytes, list, bool, dict)
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_the_error_names_the_kind_and_the_field(kind):
     ],
 )
 def test_malformed_rows_are_rejected(kind, rows):
-    fields = ([[1, 1, rows]], False) if kind is FeedFrameKind.EVENTS else (1, 1, rows)
+    fields = ([[1, 1, rows]], False) if kind is FeedFrameKind.EVENTS else (1, 1, rows, {})
     with pytest.raises(MalformedFeedFrame, match="row"):
         unpack_feed_frame(pack_feed_frame(kind, *fields))
 
@@ -68,7 +68,7 @@ def test_entries_need_a_rising_index_and_a_time(heads):
 def test_malformed_rows_of_a_book_are_rejected():
     for bids, asks in (([[1, 2]], []), ([], [[1, 2, "3"]])):
         with pytest.raises(MalformedFeedFrame, match="row of BOOK"):
-            unpack_feed_frame(pack_feed_frame(FeedFrameKind.BOOK, "ETH/USDC", bids, asks))
+            unpack_feed_frame(pack_feed_frame(FeedFrameKind.BOOK, "ETH/USDC", bids, asks, 0))
 
 
 @pytest.mark.parametrize("value", [[], 5, ["x"], [True], None, {}])

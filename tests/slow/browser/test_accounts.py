@@ -40,6 +40,27 @@ async def funded(exchange: Exchange, pair: str, **settings: Any) -> str:
     return pair
 
 
+async def test_a_pair_that_is_listed_again_shows_its_past_and_trades_in_the_new_steps(
+    browser: Browser, exchange: Exchange
+) -> None:
+    pair, api = await funded(exchange, "OLD/NEW"), exchange.running.api
+    await exchange.trade(pair, 3001, 1500, buyer="admin")
+    async with shown(browser, exchange.page_of(pair)) as page:
+        await is_live(page)
+        for step in "halt", "delist":
+            await api.call("POST", f"/v1/pairs/{pair}/{step}")
+        await api.define_pair({"pair": pair, "tick": "0.5", "lot": "0.1"})
+        await api.place({"pair": pair, "side": "ask", "price": 62, "quantity": 20, "trader": "maker", "revision": 1})
+        await page.wait_for_function("() => orderBookPage.market.pair.revision === 1 && orderBookPage.market.live")
+        await send(page, "buy", "limit", price="31", quantity="0.5")
+        await was_notified(page, "Bought 0.5 OLD at 31.0 NEW.")
+        for place, text in ("#last", "31.00"), ("#low", "30.01"), ("#volume", "2.000 OLD"), ("#tape", "30.01"):
+            await has_text(page, place, text)
+        await page.click("#fills-tab")
+        await has_text(page, "#fills-panel", "30.01")
+        await has_text(page, "#fills-panel", "15.50 NEW")
+
+
 async def test_each_type_of_order_is_placed_with_its_terms(browser: Browser, exchange: Exchange) -> None:
     pair = await funded(exchange, "A/B")
     await exchange.trade(pair, 3000)

@@ -50,9 +50,7 @@ COMMANDS: list[book.Command] = [
     book.DropMailbox("OLD", "bob"),
     book.CancelAll("alice", PAIR),
     book.CancelAllAfter(1, "alice"),
-    book.DefinePair(
-        PairSpec("BTC/USDC", "0.5", "2", 1, **limits(9, 1, 9, 9, 9, 9, 0, 0), halted=True, unless_delisted=True)
-    ),
+    book.DefinePair(PairSpec("BTC/USDC", "0.5", "2", 1, **limits(9, 1, 9, 9, 9, 9, 0, 0), halted=True, revision=1)),
     book.ChangePair(PAIR, **limits(99, 1, 999, 10**9, 900, 100, 0, 0)),
     book.HaltPair(PAIR, True),
     book.ResumePair(PAIR),

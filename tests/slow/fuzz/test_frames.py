@@ -146,8 +146,8 @@ DECODERS = {
         [
             pack_feed_frame(FeedFrameKind.SUBSCRIBED, INCARNATION, 4, 0),
             pack_feed_frame(FeedFrameKind.EVENTS, [[4, 1_000_000, [[0, PLACED], [1, PLACED]]]], False),
-            pack_feed_frame(FeedFrameKind.BOOK, "ETH/USDC", [[300, 5, 1]], [[301, 5, 1]]),
-            pack_feed_frame(FeedFrameKind.LEVELS, 4, 1_000_000, [["ETH/USDC", 1, 300, 5, 1]]),
+            pack_feed_frame(FeedFrameKind.BOOK, "ETH/USDC", [[300, 5, 1]], [[301, 5, 1]], 0),
+            pack_feed_frame(FeedFrameKind.LEVELS, 4, 1_000_000, [["ETH/USDC", 1, 300, 5, 1]], {"ETH/USDC": 1}),
             pack_feed_frame(FeedFrameKind.MARK, 9),
             pack_feed_frame(FeedFrameKind.RESET, INCARNATION, 9),
         ],

@@ -38,12 +38,7 @@ BEYOND_SMALL_WORLDS = {  # these need huge books or unusual values; the streams 
     RejectReason.ACCOUNT_NOT_EMPTY,
     RejectReason.NAME_COLLIDES,
 }
-DELISTING = {  # it would end the trading of a world; the streams of support/book have it
-    "DelistPair",
-    "pair_delisted",
-    "pair_revised",
-    *(f"rejected {reason}" for reason in ("pair_delisted", "pair_in_use", "wrong_revision")),
-}
+LISTED_AGAIN = {f"{event} in a later revision" for event in ("pair_defined", "fill")}
 MAILBOXES = {  # the simulator of FIX sessions and the streams of support/book have them
     *("Attach", "Deliver", "Append", "DropMailbox", "ReportOrder"),
     *("report status", "mailbox_changed", "mailbox_dropped"),
@@ -55,6 +50,7 @@ RARE_EVENTS = {  # to save time, these commands are more frequent until their ev
     Trading._amend: ["rejected quantity_below_filled", "rejected not_amendable"],
     Trading._configure: ["rejected too_many_stops"],
     Trading._change_pair: ["rejected quantity_above_limit"],
+    Trading._define_pair: ["pair_delisted", *LISTED_AGAIN],
     Trading._halt_pair: ["rejected cancels_pending"],
     Trading._change_fees: ["discount_set"],
     Trading._define_an_asset: ["account_opened", "account_closed", "rejected account_closed"],
@@ -96,7 +92,7 @@ def _wanted() -> set[object]:
     kept_out |= {EntryType.ARCHIVE_CUT, EntryType.ARCHIVED, EntryType.RESTORED}  # see test_archive
     kept_out |= {EntryType.ARCHIVE_CHANGED, EntryType.DEMOTE, EntryType.UNDEMOTE}  # see test_money
     entries = {entry.name.lower() for entry in set(EntryType) - kept_out}
-    return (names | _places() | _events() | {MalformedCommand.__name__} | entries | modes) - DELISTING - MAILBOXES
+    return (names | _places() | _events() | {MalformedCommand.__name__} | entries | modes) - MAILBOXES | LISTED_AGAIN
 
 
 def _places() -> set[str]:

@@ -125,7 +125,9 @@ class Comparison:
         for found, pair in zip(engine.query(book.Pairs()), state.pairs.values(), strict=True):
             values = vars(pair) | {"pair": pair.name}
             _same("pair", found._asdict(), {name: values[name] for name in found._fields})
-            for side, levels in zip(("bid", "ask"), engine.query(book.TopOfBook(pair.name, 10**6))[1:], strict=True):
+            top = engine.query(book.TopOfBook(pair.name, 10**6))
+            _same("revision of the book", top.revision, pair.revision)
+            for side, levels in ("bid", top.bids), ("ask", top.asks):
                 queue = [(order.price, order.id, order.shown) for order in state.queue(pair, side)]
                 parts = {price: [row[2] for row in rows] for price, rows in groupby(queue, lambda row: row[0])}
                 _same("levels", levels, [(price, sum(each), len(each)) for price, each in parts.items()])
@@ -135,7 +137,7 @@ class Comparison:
 
     def _compare_orders(self, engine: OrderBook, trader: str, ids: Sequence[int | str]) -> None:
         state = self.model.state
-        kept = [each for each in state.kept.get(trader, []) if each.revision == state.pairs[each.pair.name].revision]
+        kept = list(state.kept.get(trader, []))
         orders = state.orders_of(trader) + kept[::-1]
         views = engine.query(book.Orders(trader)) + engine.query(book.FinishedOrders(trader))
         _same(f"orders of {trader}", [each.id for each in views], [order.id for order in orders])
@@ -230,6 +232,7 @@ def _compare_order(found: Any, order: Order) -> None:
         "value": min(order.value, MAX_AMOUNT),
         "fee": min(order.fee, MAX_AMOUNT),
         "trigger_price": order.trigger_price or None,
+        "revision": order.pair.revision,
         "linked_order_id": order.linked and order.linked.id,
     }
     for name, value in _fields(found).items():

@@ -37,6 +37,12 @@ def name_of(event: RawEvent) -> str:
     return f"{kind.name} {getattr(typed(event, (0, 0)), field)}".lower()
 
 
+def names_of(event: RawEvent) -> list[str]:
+    """Return the name of an event, and a second one if it defines a later revision of a pair or trades in one."""
+    is_later = event[0] in (EventKind.PAIR_DEFINED, EventKind.FILL) and getattr(typed(event, (0, 0)), "revision", 0)
+    return [name_of(event), f"{name_of(event)} in a later revision"] if is_later else [name_of(event)]
+
+
 _DETAILS = {
     EventKind.REJECTED: ("reason", RejectReason),
     EventKind.CANCELLED: ("reason", CancelReason),

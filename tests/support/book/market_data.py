@@ -13,7 +13,7 @@ OF_THE_VENUE = {
     EventKind[name]
     for name in (
         "PAIR_DEFINED", "PAIR_CHANGED", "HALTED", "RESUMED", "KILLED", "CONFIGURED", "ACCOUNTS_ENABLED",
-        "ASSET_DEFINED", "TAKEN_OVER", "TAKEOVER_RESUMED", "PAIR_DELISTED", "PAIR_REVISED",
+        "ASSET_DEFINED", "TAKEN_OVER", "TAKEOVER_RESUMED", "PAIR_DELISTED",
     )
 }  # fmt: skip
 PUBLIC_REASONS = {CancelReason[name] for name in ("REQUESTED", "TRADING_HALTED")}
@@ -38,6 +38,7 @@ class MarketData:
                 self._apply(typed(published, (0, 0)))
 
     def _check_privacy(self, event: Any, original: Any) -> None:
+        assert getattr(event, "revision", 0) == getattr(original, "revision", 0), event
         if event.kind in OF_THE_VENUE:
             assert not getattr(original, "trader", ""), event
         elif event.kind == EventKind.FILL:

@@ -394,7 +394,7 @@ class Stream:
     def _define_pair(self) -> Command:
         name = self._pick(*PAIRS, "SOL/USDC", "SOL/DOT", "DOT/ADA", "SOL/SOL", "SOL", "sol/usdc", "SO/LDOT")
         tick, lot = (self._pick("1", "0.5", "0.00001", "0", "1000000000000") for _ in range(2))
-        spec = PairSpec(name, tick, lot, halted=self._chance(0.7), unless_delisted=self._chance(0.2))
+        spec = PairSpec(name, tick, lot, halted=self._chance(0.7), revision=0 if self._chance(0.2) else None)
         delist = book.DelistPair(self._pick("SOL", *(known for known in self._state.pairs if known not in PAIRS)))
         return self._pick(*[book.DefinePair(spec)] * 4, delist, delist, UnknownCommand())
 

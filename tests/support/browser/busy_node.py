@@ -67,7 +67,13 @@ class BusyNode:
     def __init__(self) -> None:
         self.book = BusyBook()
         self.sent = 0  # changes
-        self._snapshot = {"type": "book", "pair": PAIR, "bids": self.book.rows("bid"), "asks": self.book.rows("ask")}
+        self._snapshot = {
+            "type": "book",
+            "pair": PAIR,
+            "bids": self.book.rows("bid"),
+            "asks": self.book.rows("ask"),
+            "revision": 0,
+        }
         self._first = self.book.index + 1
         self._frames: dict[int, str] = {}  # by log index; a page resumes if a stall has ended its connection
         application = web.Application()
@@ -75,7 +81,10 @@ class BusyNode:
         for path, document in (
             (
                 "/v1/pairs",
-                {"halted": False, "pairs": [{"pair": PAIR, "tick": "0.01", "lot": "0.001", "halted": False}]},
+                {
+                    "halted": False,
+                    "pairs": [{"pair": PAIR, "tick": "0.01", "lot": "0.001", "halted": False, "revision": 0}],
+                },
             ),
             ("/v1/fills", {"index": 1, "fills": [], "more": False}),
             ("/v1/group", _group()),

@@ -38,6 +38,7 @@ from orderbook.book import (
 from orderbook.protocol import history_queries as queries
 from orderbook.protocol.candles import DAY, INTERVALS, MINUTE
 from orderbook.protocol.history_queries import Aggregates, Candles, Fills, Orders, Page, Statistics, Transfers
+from orderbook.protocol.periods import Period
 from support.history.logs import PAIRS, START_MS, Log, check_candles, figures, period_start, random_log
 from support.paths import ROOT
 
@@ -70,15 +71,95 @@ async def content_after(batch: Batch, directory: Path, incarnation: str = "one")
         return await database.read(content)
 
 
-async def test_orders_in_the_ticks_of_an_earlier_definition_are_only_in_sql(database: Database) -> None:
-    log = Log()
-    log.do(*(PlaceOrder(Order(id, pair, Side.BID, 5, 1, "bob")) for id, pair in enumerate(PAIRS, 1)))
-    log.do(HaltPair(PAIR, cancel=True), DelistPair(PAIR), DefinePair(PairSpec(PAIR, "0.1")))
-    log.do(PlaceOrder(Order(3, PAIR, Side.BID, 50, 1, "bob", revision=1)))
+def relisted_log() -> Log:
+    """Return trades of 4 at 30 (tick 5, lot 2) and, a second later, of 1.5 at 31.2 (tick 0.4, lot 0.5)."""
+    log = Log(accounts=True)
+    for revision, (tick, lot, price, quantity) in enumerate((("5", "2", 6, 2), ("0.4", "0.5", 78, 3)), 1):
+        log.do(HaltPair(PAIR), DelistPair(PAIR), DefinePair(PairSpec(PAIR, tick, lot)))
+        log.context.now_ms += 1000
+        log.place(None, Side.ASK, price, quantity, "alice", revision=revision)
+        log.place(None, Side.BID, price, quantity, "bob", revision=revision)
+    return log
+
+
+def in_decimals(period: dict[str, Any], *names: str) -> list[Decimal]:
+    tick, lot = Decimal(period["tick"]), Decimal(period["lot"])
+    return [period[name] * (lot if "quantity" in name else tick * lot if "value" in name else tick) for name in names]
+
+
+async def test_each_row_keeps_the_values_of_its_revision(database: Database) -> None:
+    log = relisted_log()
+    await write(database, log.batch()._replace(assets=log.book.query(book.Assets())))
+    for rows in (
+        (await ask(database, Orders(Page(9), "bob")))["orders"],
+        (await ask(database, Fills(Page(9), None)))["fills"],
+    ):
+        assert [(row["revision"], row["price"]) for row in rows] == [(1, 6), (2, 78)]
+
+    async def select(statement: str) -> list[tuple[float, ...]]:
+        rows = await database.read(lambda connection: connection.execute(text(statement)).all())
+        return [tuple(map(float, row)) for row in rows]
+
+    for view in "decimal_trades", "decimal_orders WHERE trader = 'bob'":
+        assert await select(f"SELECT price, quantity, value FROM {view} ORDER BY log_index") == [
+            (30, 4, 120),
+            (31.2, 1.5, 46.8),
+        ]
+    days = f"SELECT open, close, quantity, value FROM decimal_candles WHERE length_ms = {DAY}"
+    assert await select(days) == [(30, 31.2, 5.5, 166.8)]
+
+
+async def test_candles_and_tickers_span_revisions_exactly(database: Database) -> None:
+    log = relisted_log()
+    await write(database, log.batch(1, len(log.entries) - 1), log.batch())
+    names, now_ms = ("open", "high", "low", "close", "quantity", "value", "taker_bid_value"), START_MS + 3000
+    seconds = (await ask(database, Candles(Page(9), PAIR, "1s"), now_ms))["candles"]
+    assert [in_decimals(second, "close") for second in seconds] == [[30], [Decimal("31.2")], [Decimal("31.2")]]
+    [hour] = (await ask(database, Candles(Page(9), PAIR, "1h")))["candles"]
+    [day] = (await ask(database, Statistics(PAIR, DAY)))["statistics"]
+    expected = [*map(Decimal, ("30", "31.2", "30", "31.2", "5.5", "166.8", "166.8"))]
+    assert in_decimals(hour, *names) == in_decimals(day, *names) == expected
+    assert in_decimals(day, "last_quantity") == [Decimal("1.5")]
+    [later] = (await ask(database, Statistics(PAIR, 0, start_ms=START_MS + 2000)))["statistics"]
+    assert in_decimals(later, "previous_close", "open", "last_quantity") == [30, Decimal("31.2"), Decimal("1.5")]
+
+
+async def test_statements_and_reports_sum_each_revision_in_its_own_steps(database: Database) -> None:
+    log = relisted_log()
     await write(database, log.batch())
-    assert [order["id"] for order in (await ask(database, Orders(Page(9), "bob")))["orders"]] == [2, 3]
-    prices = await database.read(lambda connection: connection.scalars(text("SELECT price FROM decimal_orders")).all())
-    assert [*map(float, prices)] == [5, 5, 5]
+    steps = {
+        queries.revision_name(pair.pair, one.revision): one
+        for pair in log.book.query(book.Pairs())
+        for one in pair.all_steps()
+    }
+    balances = {one.asset: one.free for one in log.book.query(book.Balances("bob")).balances}
+    common = Period.of("2024-01-23", None, "UTC"), steps, dict.fromkeys("ABQ", 8)
+    node = queries.NodePosition(len(log.entries), log.context.now_ms)
+
+    async def answer(query: queries.Query) -> dict[str, Any]:
+        return await database.read(reader.answer, queries.Request(query, "one", node))
+
+    statement = await answer(queries.Statement(*common, balances, False, "bob", Page(9)))
+    lines = [(line["price"], line["amount"]) for line in statement["lines"] if line["type"] == "buy"]
+    assert statement["reconciled"] and lines == [("30", "4"), ("30", "-120"), ("31.2", "1.5"), ("31.2", "-46.8")]
+    [pair] = (await answer(queries.Report(*common, {}, False, {})))["pairs"]
+    assert (pair["pair"], pair["trades"], pair["quantity"], pair["value"]) == (PAIR, 2, "5.5", "166.8")
+
+
+async def test_a_gap_can_hide_a_listing_and_a_takeover_can_undo_one(database: Database, tmp_path: Path) -> None:
+    log = relisted_log()
+    last = len(log.entries)
+    await write(database, log.batch())
+    await database.write(writer.rewind, "one", "two", last - 3)
+    assert (await database.read(content))["candles"] == (await content_after(log.batch(1, last - 3), tmp_path))[
+        "candles"
+    ]
+    await database.write(
+        writer.append, "two", Batch(last - 2, last - 2, [], "no_archive", log.book.query(book.Pairs()))
+    )
+    await database.write(writer.append, "two", log.batch(last - 1))
+    request = queries.Request(Candles(Page(1), PAIR, "1d"), "two", queries.NodePosition(0, START_MS))
+    assert in_decimals((await database.read(reader.answer, request))["candles"][0], "value") == [Decimal("166.8")]
 
 
 async def test_a_simulated_past_is_marked_and_is_only_in_candles(database: Database, log: Log, tmp_path: Path) -> None:
@@ -435,14 +516,20 @@ async def test_views_show_decimals_and_times(database: Database) -> None:
 
 
 async def test_an_order_keeps_the_steps_of_its_time(database: Database) -> None:
-    """The pair is defined again within a gap, which a restore then undoes."""
-    log, prices = Log(), text("SELECT price FROM decimal_orders ORDER BY id")
-    log.place(1, Side.BID, 100, 1, "bob")
-    log.do(CancelOrder(1))
-    log.place(2, Side.BID, 100, 1, "bob")
-    gap = Batch(3, 3, [], "no_archive", [log.book.query(book.Pairs())[0]._replace(tick="0.5")])
-    await write(database, log.batch(1, 2), gap, log.batch(4))
+    """The pair is listed again within a gap. A restore undoes that, and the same revision then gets another tick."""
+    prices = text("SELECT price FROM decimal_orders ORDER BY id")
+
+    def listed_again(tick: str) -> Log:
+        log = Log()
+        log.place(1, Side.BID, 100, 1, "bob")
+        log.do(HaltPair(PAIR, cancel=True), DelistPair(PAIR), DefinePair(PairSpec(PAIR, tick)))
+        log.place(2, Side.BID, 100, 1, "bob", revision=1)
+        return log
+
+    lost, log = listed_again("0.5"), listed_again("2")
+    gap = Batch(3, 3, [], "no_archive", lost.book.query(book.Pairs()))
+    await write(database, lost.batch(1, 2), gap, lost.batch(4))
     assert await database.read(lambda connection: connection.scalars(prices).all()) == [100, 50]
     await database.write(writer.rewind, "one", "two", 2)
     await database.write(writer.append, "two", log.batch(3))
-    assert await database.read(lambda connection: connection.scalars(prices).all()) == [100, 100]
+    assert await database.read(lambda connection: connection.scalars(prices).all()) == [100, 200]

@@ -105,6 +105,8 @@ def figures(fills: list[dict[str, Any]]) -> dict[str, int]:
         "first_id": fills[0]["trade_id"],
         "last_id": fills[-1]["trade_id"],
         "simulated": False,
+        "tick": "1",
+        "lot": "1",
     }
 
 
@@ -126,5 +128,5 @@ def check_candles(candles: list[dict[str, int]], interval: str, fills: list[dict
         else:
             last = [fill for fill in fills if fill["time_ms"] < start][-1]
             expected = dict.fromkeys(candle, 0) | dict.fromkeys(("open", "high", "low", "close"), last["price"])
-        assert candle == {**expected, "start_ms": start, "end_ms": end, "complete": True}
+        assert candle == {**expected, "tick": "1", "lot": "1", "start_ms": start, "end_ms": end, "complete": True}
         start = end + 1

@@ -184,7 +184,7 @@ async def test_a_history_that_differs_from_the_group_says_so(database: Database)
 async def test_the_days_after_a_gap_follow_from_the_group(database: Database, first: int, code: str) -> None:
     log = trade_each_day(5)
     before = [log.batch(1, first - 1)] if first > 1 else []
-    await write(database, *before, Batch(first, 9, [], "no_archive"), log.batch(10))
+    await write(database, *before, Batch(first, 9, [], "no_archive", log.book.query(book.Pairs())), log.batch(10))
     within, after = [await log.statement(database, log.period(index), "bob") for index in (9, 13)]
     assert (within.reconciled, codes(within)) == (False, [code, "incomplete"])
     assert (after.reconciled, codes(after)) == (False, [code, "derived"])

@@ -85,7 +85,8 @@ def pair(**fields: Any) -> Json:
         "pair": "ETH/USDC", "tick": "0.01", "lot": "0.001", "fills_kept": 1000, "halted": False, "last_price": 0,
         "max_quantity": 9, "min_price": 1, "max_price": 8, "max_value": "0", "collar_bps": 0, "reference_price": 0,
         "maker_fee": 0, "taker_fee": 0, "min_quantity": 0, "min_value": "0", "prevent_self_trade": False,
-        "base_units": "1", "quote_units": "1", "delisted": False, "revision": 0, **fields,
+        "base_units": "1", "quote_units": "1", "delisted": False, "revision": 0, "has_traded": False,
+        "earlier": [], **fields,
     }  # fmt: skip
 
 

@@ -323,11 +323,11 @@ def _affinities() -> Iterator[Refusal]:
 
 
 def _changes() -> Iterator[Refusal]:
-    says = "tickSize is immutable, because resting orders use it; define another pair instead"
+    says = "tickSize is fixed while the pair is listed; also raise revision, and then delist the pair"
     yield Refusal("a changed tick", _pair(tickSize="0.1"), says, True)
-    says = "lotSize is immutable, because resting orders use it; define another pair instead"
+    says = "lotSize is fixed while the pair is listed; also raise revision, and then delist the pair"
     yield Refusal("a changed lot", _pair(lotSize="0.1"), says, True)
-    says = "fillsKept is immutable, because it is part of the replicated state"
+    says = "fillsKept is fixed while the pair is listed; also raise revision, and then delist the pair"
     yield Refusal("fewer kept fills", _pair(fillsKept=10), says, True)
     for size in ("3Gi", "4095Mi", 3 << 30):
         says, claimed = "storage.size cannot be reduced below status.storageSize", {"storageSize": "4Gi"}

@@ -33,7 +33,7 @@ from raftgroup.raft.messages import AppendReply, Vote, VoteReply
 from raftgroup.sessions.envelope import COMMAND_TYPES, EntryType
 from raftgroup.sessions.errors import GroupError, Unavailable
 from raftgroup.sessions.state import Result, digest_of
-from support.book.event_invariants import Audit, name_of
+from support.book.event_invariants import Audit, names_of
 from support.book.invariants import Ledger, check_structure
 from support.simulation.clock_invariants import ClockInvariants, InvariantBroken
 from support.simulation.machine import Observe
@@ -392,7 +392,7 @@ class Invariants:
             check_structure(machine)
             if machine.accounts and machine.query(Assets()) is None and machine.query(Pairs()):
                 raise InvariantBroken("the group has defined a pair before it enabled its accounts")
-            self.events.update(map(name_of, applied.events))
+            self.events.update(name for event in applied.events for name in names_of(event))
             if self._ledger is not None:
                 self._ledger.follow([tuple(event) for event in applied.events])
                 self._ledger.check(machine)

@@ -23,6 +23,7 @@ from orderbook.book import (
     Configure,
     DefineAsset,
     DefinePair,
+    DelistPair,
     Deposit,
     EnableAccounts,
     Halt,
@@ -55,7 +56,7 @@ from support.simulation.runtime import EPOCH_MS
 
 PAIR = "ETH/USDC"
 PAIRS = (PAIR, "BTC/USDC")
-OTHERS_PAIR = "SOL/USDC"  # defined by clients, if at all
+OTHERS_PAIR = "SOL/USDC"  # defined and delisted by clients, if at all
 TRADERS = ("trader0", "trader1", "trader2")
 PRICES = (95, 106)
 ASSETS = {"ETH": 1, "BTC": 1, "USDC": 1}  # with their decimals
@@ -119,7 +120,23 @@ class Trading:
             if isinstance(commands[-1], HaltPair) and random.random() < 0.5:
                 commands.append(ResumePair(commands[-1].pair))  # too early, if many orders are still to be cancelled
         random.shuffle(commands)
+        if any(isinstance(command, DefinePair) and command.spec.pair == OTHERS_PAIR for command in commands):
+            commands += self._list_again(number)
         return [*self._first_deposits(), *commands] if self._funds_traders and number == 0 else commands
+
+    def _list_again(self, number: int) -> list[Command]:
+        """Trade in the pair of the clients, delist it, list it with another tick, and trade in it again.
+
+        The delisting fails while orders are left to cancel, and the definition if a later revision exists.
+        """
+        revision, pair = 1 + number % 9, OTHERS_PAIR
+
+        def trade(revision: int) -> list[Command]:
+            return [PlaceOrder(Order(None, pair, side, 100, 2 + side.code, revision=revision)) for side in Side]
+
+        delist = [DelistPair(pair), HaltPair(pair, cancel=True), DelistPair(pair)]
+        define = DefinePair(PairSpec(pair, ("1", "0.5", "2")[number % 3], fills_kept=2, revision=revision))
+        return [*trade(0), *delist, ResumePair(pair), define, *trade(revision)]
 
     def _first_deposits(self) -> list[Command]:
         """Every administrator sends the same deposits, and only the first of them may have an effect."""

@@ -33,7 +33,8 @@ async def amend(call: Call) -> Document:
     if quantity > order.quantity:
         raise SpotError(Code.AMEND_REJECTED, "Order amend (quantity increase) is not supported.")
     try:
-        result = await call.execute(AmendOrder(order.id, None, quantity, order.trader, only_reduce=True))
+        revision = symbol.settings.revision
+        result = await call.execute(AmendOrder(order.id, None, quantity, order.trader, True, revision=revision))
     except CommandRejected as error:
         failure = translate(error)
         if failure.code in (Code.ORDER_REJECTED, Code.CANCEL_REJECTED):

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import aclosing
 from itertools import groupby
 
@@ -20,7 +20,7 @@ from orderbook.addons.binance.venue import Venue
 from orderbook.addons.gateway.access import STREAM_OBSERVER, UnsuitableGroup
 from orderbook.addons.gateway.market_feed import LISTING_EVENTS, RETRY_SECONDS, MarketFeed, read_books
 from orderbook.book import EventKind, Fill, Side
-from orderbook.book.messages.levels import level_changes
+from orderbook.book.messages.levels import level_changes, new_revisions
 from orderbook.book.messages.raw_events import position_of
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected
@@ -56,8 +56,12 @@ class Books:
 
     def best(self, symbol: Symbol) -> tuple[str, str, str, str]:
         """Return price and quantity of the best bid, and of the best ask. An empty side has zeros."""
-        bid, ask = symbol.levels((self._depth.side(symbol.pair, side, 1) or [(0, 0, 0)])[0] for side in Side)
+        bid, ask = self._levels(symbol, [(self._depth.side(symbol.pair, side, 1) or [(0, 0, 0)])[0] for side in Side])
         return (*bid, *ask)
+
+    def _levels(self, symbol: Symbol, levels: Iterable[Sequence[int]]) -> list[tuple[str, str]]:
+        """Write levels in their own steps. The symbol can be of a later revision, because the feed lags."""
+        return symbol.at(self._depth.revision(symbol.pair)).levels(levels)
 
     def apply(self, entry: list[LoggedEvent], symbols: Symbols) -> None:
         """Apply all events of an entry, and publish its trades and the new best prices."""
@@ -65,7 +69,11 @@ class Books:
         changed = [symbols.by_pair[pair] for pair in {change.pair for change in changes} if pair in symbols.by_pair]
         before = {symbol: self.best(symbol) for symbol in changed if symbol.stream("bookTicker") in self._streams}
         self.index, self._time_ms = entry[0].sequence[0], entry[0].time_ms or 0
-        self._depth.apply(BookDelta((self.index, 0), 0, changes))
+        revisions = new_revisions(event.fields for event in entry)
+        self._depth.apply(BookDelta((self.index, 0), 0, changes, revisions))
+        for pair in revisions.keys() & symbols.by_pair.keys():
+            for speed in SPEEDS:  # an update in the new ticks can't remove a level in the old ones
+                self._streams.disconnect(symbols.by_pair[pair].stream(f"depth{speed}"), "the symbol was listed again")
         for updates in self._updates.values():
             for change in changes:
                 updates.touched[change.pair].add((change.side, change.price))
@@ -88,7 +96,7 @@ class Books:
                     self._publish_update(symbol, speed)
                 for count in PARTIAL_DEPTHS:
                     if (name := symbol.stream(f"depth{count}{speed}")) in self._streams:
-                        bids, asks = (symbol.levels(self._depth.side(pair, side, count)) for side in Side)
+                        bids, asks = (self._levels(symbol, self._depth.side(pair, side, count)) for side in Side)
                         self._streams.publish(name, {"lastUpdateId": self.index, "bids": bids, "asks": asks})
             updates.touched.clear()
 
@@ -99,7 +107,8 @@ class Books:
             update: Document = {"e": "depthUpdate", "E": self._time_ms, "s": symbol.name, "U": first, "u": self.index}
             for field, side in (("b", Side.BID), ("a", Side.ASK)):
                 prices = sorted((price for at, price in updates.touched[pair] if at == side), reverse=side is Side.BID)
-                update[field] = symbol.levels((price, self._depth.level(pair, side, price)[0]) for price in prices)
+                levels = ((price, self._depth.level(pair, side, price)[0]) for price in prices)
+                update[field] = self._levels(symbol, levels)
             self._streams.publish(name, update)
 
     def _publish_trades(self, symbol: Symbol, fills: list[Fill[int]]) -> None:
@@ -123,6 +132,7 @@ def _aggregates(fills: Iterable[Fill[int]]) -> Iterator[list[Fill[int]]]:
 
 
 def _trade(symbol: Symbol, fill: Fill[int], quantity: int) -> Document:
+    symbol = symbol.at(fill.revision)
     return {
         "E": fill.time_ms,
         "s": symbol.name,

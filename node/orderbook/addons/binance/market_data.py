@@ -59,6 +59,7 @@ async def depth(call: Call) -> Document:
         "GET", f"/v1/book/{quote(symbol.pair)}", parameters
     )  # a query has no index
     await call.venue.strangers.turn(OBSERVER)  # for the time that formatting takes
+    symbol = symbol.at(book["revision"])
     return {"lastUpdateId": book["index"], "bids": symbol.levels(book["bids"]), "asks": symbol.levels(book["asks"])}
 
 
@@ -68,9 +69,9 @@ async def trades(call: Call) -> list[Document]:
     return [
         {
             "id": fill["trade_id"],
-            "price": symbol.tick.text(fill["price"]),
-            "qty": symbol.lot.text(fill["quantity"]),
-            "quoteQty": symbol.value(fill["price"] * fill["quantity"]),
+            "price": symbol.at(fill["revision"]).tick.text(fill["price"]),
+            "qty": symbol.at(fill["revision"]).lot.text(fill["quantity"]),
+            "quoteQty": symbol.at(fill["revision"]).value(fill["price"] * fill["quantity"]),
             "time": fill["time_ms"],
             "isBuyerMaker": fill["taker_side"] == "ask",
             "isBestMatch": True,
@@ -85,8 +86,8 @@ async def aggregate_trades(call: Call) -> list[Document]:
     return [
         {
             "a": row["first_id"],
-            "p": symbol.tick.text(row["price"]),
-            "q": symbol.lot.text(row["quantity"]),
+            "p": symbol.at(row["revision"]).tick.text(row["price"]),
+            "q": symbol.at(row["revision"]).lot.text(row["quantity"]),
             "f": row["first_id"],
             "l": row["last_id"],
             "T": row["time_ms"],
@@ -132,8 +133,14 @@ async def trading_day_ticker(call: Call) -> Document | list[Document]:
 
 async def price_ticker(call: Call) -> Document | list[Document]:
     symbols = _symbols(call)
-    prices = await call.venue.last_prices()
-    return _one_or_all(call, [{"symbol": one.name, "price": one.tick.text(prices[one.pair])} for one in symbols])
+    pairs = await call.venue.read_pairs()
+    found = []
+    for symbol in symbols:
+        view = pairs[symbol.pair]
+        found.append(
+            {"symbol": symbol.name, "price": symbol.with_steps(view.tick, view.lot).tick.text(view.last_price)}
+        )
+    return _one_or_all(call, found)
 
 
 async def book_ticker(call: Call) -> Document | list[Document]:

@@ -113,6 +113,7 @@ def _type_of(order: OrderState[int]) -> str:
 
 
 def order_document(symbol: Symbol, order: OrderState[int]) -> Document:
+    symbol = symbol.at(order.revision)
     is_immediate = order.type == "limit" and order.time_in_force in ("ioc", "fok")
     document = {
         "symbol": symbol.name,
@@ -214,7 +215,7 @@ def list_status(symbol: Symbol, orders: Iterable[OrderState[int]]) -> Document:
 
 def execution_report(symbol: Symbol, report: Report[int]) -> Document:
     """Return the event of the user data stream."""
-    order = order_document(symbol, order_of(report))
+    order, symbol = order_document(symbol, order_of(report)), symbol.at(report.revision)
     end = "TRADE_PREVENTION" if order["status"] == "EXPIRED_IN_MATCH" else order["status"]
     # An order by amount can end as filled without a further fill. Then its rest expires.
     execution = _EXECUTIONS.get(report.execution, "EXPIRED" if end == "FILLED" else end)
@@ -242,6 +243,7 @@ def execution_report(symbol: Symbol, report: Report[int]) -> Document:
 
 def own_trade(symbol: Symbol, fill: Document, side: str) -> Document:
     """Return one side of a fill from the history."""
+    symbol = symbol.at(fill["revision"])
     fee, asset = symbol.fee(side, int(fill[f"{side}_fee"]))
     return {
         "symbol": symbol.name,

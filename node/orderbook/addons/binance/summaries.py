@@ -17,7 +17,7 @@ from orderbook.addons.binance.venue import Reader, Venue
 from orderbook.addons.gateway.access import STREAM_OBSERVER
 from orderbook.client.backend import Document
 from orderbook.client.pairs import Step
-from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE, SECOND, Candle
+from orderbook.protocol.candles import DAY, HOUR, INTERVALS, MINUTE, NO_TRADES, SECOND
 from raftgroup.lowlevel.client import GroupError
 
 AVERAGE_MINUTES = 5
@@ -68,6 +68,7 @@ logger = logging.getLogger("orderbook.gateway")
 
 
 def kline(symbol: Symbol, candle: Document) -> list[Any]:
+    symbol = symbol.with_steps(candle["tick"], candle["lot"])
     return [
         candle["start_ms"],
         *(symbol.tick.text(candle[price]) for price in ("open", "high", "low", "close")),
@@ -87,6 +88,7 @@ def book_ticker(symbol: Symbol, books: Books) -> Document:
 
 
 def _ticker(symbol: Symbol, figures: Document) -> Document:
+    symbol = symbol.with_steps(figures["tick"], figures["lot"])
     change = figures["close"] - figures["open"]
     average = Fraction(figures["value"], figures["quantity"]) if figures["trades"] else figures["close"]
     return {
@@ -114,9 +116,13 @@ async def read_tickers(
     pair = symbols[0].pair if len(symbols) == 1 else None
     answer = await venue.ask_history("statistics", {"pair": pair, **window}, reader)
     by_pair = {figures["pair"]: figures for figures in answer["statistics"]}
-    if quiet := [symbol.pair for symbol in symbols if symbol.pair not in by_pair]:
-        prices = await venue.last_prices() if answer["gaps"] else {}  # their last trade may be in a gap
-        by_pair |= {pair: Candle.empty(prices.get(pair, 0))._asdict() for pair in quiet}
+    if quiet := [symbol for symbol in symbols if symbol.pair not in by_pair]:
+        pairs = await venue.read_pairs() if answer["gaps"] else {}  # their last trade may be in a gap
+        for symbol in quiet:
+            view = pairs.get(symbol.pair) or symbol.settings._replace(last_price=0)
+            by_pair[symbol.pair] = (
+                NO_TRADES._replace(close=view.last_price, tick=view.tick, lot=view.lot).empty()._asdict()
+            )
     times = {"openTime": answer["start_ms"], "closeTime": answer["time_ms"]}
     books = await market.live_books()
     return [book_ticker(symbol, books) | _ticker(symbol, by_pair[symbol.pair]) | times for symbol in symbols]

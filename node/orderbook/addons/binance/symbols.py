@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from copy import copy
 from decimal import Decimal
 from fractions import Fraction
 
@@ -13,7 +14,8 @@ from orderbook.book.messages.constants import MAX_AMOUNT, MAX_ICEBERG_PARTS
 from orderbook.book.messages.names import symbol_of
 from orderbook.book.messages.queries import PairView
 from orderbook.client.backend import Document
-from orderbook.client.pairs import Listing, Step
+from orderbook.client.pairs import EXACT, Listing, Step, steps_of
+from raftgroup.lowlevel.client import OutcomeUnknown
 
 ORDER_TYPES = ("LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT", "TAKE_PROFIT", "TAKE_PROFIT_LIMIT")
 SELF_TRADE_MODES = {
@@ -52,16 +54,38 @@ class Symbol:
     def __init__(self, settings: PairView, listing: Listing) -> None:
         pair = listing.pairs[settings.pair]
         self.settings = settings
-        self.pair, self.base, self.quote, self.tick, self.lot = pair.name, pair.base, pair.quote, pair.tick, pair.lot
+        self.pair, self.base, self.quote = pair.name, pair.base, pair.quote
         self.name = symbol_of(pair.name)
         self.base_unit, self.quote_unit = listing.assets[self.base], listing.assets[self.quote]
         self.max_value = settings.max_value or MAX_AMOUNT
         self.min_quantity = settings.min_quantity or 1
         self.self_trade_modes = [mode for mode in SELF_TRADE_MODES if mode != "NONE" or not settings.prevent_self_trade]
-        self.quote_units = settings.quote_units  # in a tick times a lot
         self.status = "BREAK" if pair.delisted else "HALT" if pair.halted else "TRADING"
+        self._use_steps(pair.tick, pair.lot)
+
+    def _use_steps(self, tick: Step, lot: Step) -> None:
+        self.tick, self.lot = tick, lot
+        self._value_step = EXACT.multiply(tick.size, lot.size)
+        self.quote_units = int(EXACT.divide_int(self._value_step, self.quote_unit.size))  # in a tick times a lot
         self._average_step = Step(Decimal(f"1E-{max(_decimals(self.tick), 8)}"), "the step of an average price")
         self._average_steps = Fraction(self.tick.size) / Fraction(self._average_step.size)  # in a tick
+
+    def at(self, revision: int) -> Symbol:
+        """Return the symbol that writes the numbers of a revision. Raises GroupError if the gateway lags behind it."""
+        if revision == self.settings.revision:
+            return self
+        for steps in self.settings.earlier:
+            if steps.revision == revision:
+                return self.with_steps(steps.tick, steps.lot)
+        raise OutcomeUnknown(f"the gateway has not read revision {revision} of {self.pair} yet")
+
+    def with_steps(self, tick: str, lot: str) -> Symbol:
+        """Return the symbol that writes numbers in another tick and lot, such as those of a candle."""
+        if (tick, lot) == (self.settings.tick, self.settings.lot):
+            return self
+        other = copy(self)
+        other._use_steps(*steps_of(self.pair, tick, lot))
+        return other
 
     def stream(self, kind: str) -> str:
         return f"{self.name.lower()}@{kind}"
@@ -73,7 +97,9 @@ class Symbol:
         return read_steps(self.lot, parameters, name, "LOT_SIZE", self.min_quantity, self.settings.max_quantity)
 
     def value(self, ticks_times_lots: int) -> str:
-        return self.quote_unit.text(ticks_times_lots * self.quote_units)
+        # The steps of a candle can multiply to less than a unit, but its value is always whole units.
+        value = EXACT.multiply(self._value_step, ticks_times_lots)
+        return self.quote_unit.text(int(EXACT.divide_int(value, self.quote_unit.size)))
 
     def average_price(self, ticks: Fraction | int) -> str:
         return self._average_step.text(round(ticks * self._average_steps))
@@ -162,7 +188,7 @@ class Symbols:
         self.by_name = {
             symbol.name: symbol
             for symbol in self.by_pair.values()
-            if symbol.settings.last_price or not symbol.settings.delisted
+            if symbol.settings.has_traded or not symbol.settings.delisted
         }
 
     def named(self, name: str) -> Symbol:
@@ -173,6 +199,7 @@ class Symbols:
     def has_reference_price(self, pair: str) -> bool:
         return pair in self.by_pair and self.by_pair[pair].settings.reference_price != 0
 
-    def includes(self, pair: str | None, asset: str | None) -> bool:
-        """Whether the pair and the asset, if given, existed when these symbols were read."""
-        return (not pair or pair in self.by_pair) and (not asset or asset in self.units)
+    def includes(self, pair: str | None, revision: int, asset: str | None) -> bool:
+        """Whether the revision of the pair and the asset, if given, existed when these symbols were read."""
+        has_pair = pair in self.by_pair and revision <= self.by_pair[pair].settings.revision
+        return (not pair or has_pair) and (not asset or asset in self.units)

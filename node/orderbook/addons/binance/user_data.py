@@ -25,7 +25,6 @@ from orderbook.book import (
     Event,
     Execution,
     FindOrder,
-    PairRevised,
     Rejected,
     Report,
     Transferred,
@@ -116,7 +115,7 @@ class _Follower:
         if isinstance(event, Rejected) or is_repeat or not getattr(event, "is_new", True):
             return
         pair = getattr(event, "pair", None)
-        if isinstance(event, PairRevised) or not self._venue.symbols.includes(pair, getattr(event, "asset", None)):
+        if not self._venue.symbols.includes(pair, getattr(event, "revision", 0), getattr(event, "asset", None)):
             await self._venue.load_symbols()  # this feed is ahead of the market's
         symbols = self._venue.symbols
         if isinstance(event, Transferred):

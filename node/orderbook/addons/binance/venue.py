@@ -15,6 +15,7 @@ from orderbook.addons.binance.recent_orders import RecentOrders
 from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.gateway.access import ATTEMPT_SECONDS, OBSERVER, Access, Issuer, UnsuitableGroup
 from orderbook.book import Command, CommandResult, Pairs
+from orderbook.book.messages.queries import PairView
 from orderbook.client.backend import Document
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.routes import pairs_of
@@ -103,6 +104,6 @@ class Venue(Access):
             )
         self.symbols = Symbols(pairs_of(found), found["decimals"], found["halted"])
 
-    async def last_prices(self) -> dict[str, int]:
-        """Return the price of the last trade of each pair, or 0."""
-        return {view.pair: view.last_price for view in await self.client().query(Pairs())}
+    async def read_pairs(self) -> dict[str, PairView]:
+        """Return the pairs by name, with their last prices."""
+        return {view.pair: view for view in await self.client().query(Pairs())}

@@ -223,7 +223,7 @@ class Connection(asyncio.Protocol):
     async def _read_items(self, start: int) -> None:
         assert self._mailbox is not None and self.session.attached is not None
         page, pairs = await self._mailbox.read(self.session.attached, start), self._shared.pairs
-        if not all(map(pairs.is_final, {item.event.pair for item in page.items if item.event} - {""})):
+        if not all(map(pairs.suffices_for, page.items)):
             await pairs.load()
         self._read = None
         self.session.read(start, page)

@@ -17,6 +17,7 @@ from orderbook.addons.fix.codec import Message
 from orderbook.addons.fix.market_messages import SUBSCRIBE, UNSUBSCRIBE, Books, Subscription, rejection, security_list
 from orderbook.addons.fix.tags import MsgType, Tag
 from orderbook.addons.gateway.market_feed import LISTING_EVENTS, RETRY_SECONDS, MarketFeed, read_books
+from orderbook.book.messages.levels import new_revisions
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.pairs import Pair
 from orderbook.protocol.market_data import Depth, FeedBroken, SubscriptionRejected
@@ -88,22 +89,28 @@ class MarketData:
                 await asyncio.sleep(RETRY_SECONDS)
 
     async def _follow(self) -> None:
-        """Send snapshots, and then changes. Return if a pair has got another tick or lot."""
+        """Send snapshots, and then changes. Return if a pair has another revision than its levels."""
         depth, start = await read_books(self._client)
-        self.books = Books(depth, await self._read_pairs())
+        pairs = await self._read_pairs()
+        if _has_other_revision(pairs, depth):  # a pair was listed again after the snapshot
+            return
+        self.books = Books(depth, pairs)
         self._send_all(self.books.snapshot)
         self._send_all(self.books.status)
         async with aclosing(self.feed.entries(self._client, start)) as entries:
             async for entry in entries:
+                if new_revisions(event.fields for event in entry):
+                    self.publish()
+                    return
                 self.books.apply(entry)
                 if not entry:
                     self.publish()
                 elif any(event.fields[0] in LISTING_EVENTS for event in entry):
                     self.publish()
-                    old, new = self.books.pairs, await self._read_pairs()
-                    if any(name in old and old[name].revision != pair.revision for name, pair in new.items()):
+                    pairs = await self._read_pairs()
+                    if _has_other_revision(pairs, depth):
                         return
-                    self.books.pairs = new
+                    self.books.pairs = pairs
                     self._send_all(self.books.status)
 
     async def _read_pairs(self) -> dict[str, Pair]:
@@ -112,6 +119,10 @@ class MarketData:
             if any(subscription.pair not in pairs for subscription in subscriber.subscriptions):
                 subscriber.disconnect("pair_lost")  # in a takeover
         return pairs
+
+
+def _has_other_revision(pairs: dict[str, Pair], depth: Depth) -> bool:
+    return any(pair.revision != depth.revision(name) for name, pair in pairs.items())
 
 
 class Subscriber:

@@ -24,7 +24,7 @@ from orderbook.book import (
     Side,
     TimeInForce,
 )
-from orderbook.client.pairs import EXACT, Listing, Pair, Step, plain
+from orderbook.client.pairs import EXACT, Listing, PairSteps, Step, plain
 
 SIDES = {Side.BID: "1", Side.ASK: "2"}
 TIMES_IN_FORCE = {TimeInForce.GTC: "1", TimeInForce.IOC: "3", TimeInForce.FOK: "4", TimeInForce.GTD: "6"}
@@ -83,7 +83,7 @@ class Request(NamedTuple):
 
 
 def render(item: MailboxItem, listing: Listing) -> str:
-    """Return the body for an item that has an event. ``listing`` must have the pair of a report."""
+    """Return the body for an item that has an event. ``listing`` must have the steps of a report."""
     event, request = item.event, Request(*item.text.split(SOH, len(Request._fields) - 1))
     assert isinstance(event, (Report, Rejected, CancelledAll))
     id = f"{item.recovery}-{event.sequence[0]}-{event.sequence[1]}"
@@ -106,7 +106,7 @@ def render(item: MailboxItem, listing: Listing) -> str:
         return rejection(
             request, request.problem, id, item.time_ms, event.order_id, _status(event.status, event.filled)
         )
-    return _execution_report(event, listing.pairs[event.pair], request, id)
+    return _execution_report(event, listing.pairs[event.pair].at(event.revision), request, id)
 
 
 def rejection(request: Request, text: str, id: str, time_ms: int, order_id: int = 0, status: str = _REJECTED) -> str:
@@ -162,7 +162,7 @@ def _text(step: Step, steps: int) -> str:
     return step.text(steps)
 
 
-def _execution_report(report: Report[int], pair: Pair, request: Request, id: str) -> str:
+def _execution_report(report: Report[int], pair: PairSteps, request: Request, id: str) -> str:
     """This runs for each report, and so does not use ``compose``."""
     execution, lot = report.execution, pair.lot
     if execution is Execution.ENDED:
@@ -193,7 +193,7 @@ def _execution_report(report: Report[int], pair: Pair, request: Request, id: str
     return body + _references(request) if execution is Execution.STATUS else body
 
 
-def _terms(report: Report[int], pair: Pair) -> str:
+def _terms(report: Report[int], pair: PairSteps) -> str:
     is_stop = report.trigger_price or report.trailing_ticks or report.trailing_bps
     type = OrdType.MARKET_IF_TOUCHED if report.take_profit else (2 if report.price else 1) + (2 if is_stop else 0)
     size = f"152={pair.quote_unit.text(report.funds)}" if report.funds else f"38={_text(pair.lot, report.quantity)}"
@@ -211,7 +211,7 @@ def _terms(report: Report[int], pair: Pair) -> str:
     return terms + "18=6\x01" if report.post_only else terms
 
 
-def _average_price(report: Report[int], pair: Pair) -> str:
+def _average_price(report: Report[int], pair: PairSteps) -> str:
     average = EXACT.divide(pair.quote_unit.times(report.value), pair.lot.times(report.filled))
     places = max(-int(pair.tick.size.as_tuple().exponent), 0) + _AVERAGE_PLACES
     return plain(average.quantize(Decimal(f"1E-{places}"), ROUND_HALF_EVEN, EXACT))

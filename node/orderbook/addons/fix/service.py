@@ -140,6 +140,7 @@ class Gateway(GatewayProcess):
             try:
                 await self.access.client(STREAM_OBSERVER).request("GET", "/v1/group", {"consistency": "strong"})
                 self._connected.set(1)
+                await self._shared.pairs.load()  # so that the first order after a new listing has the new steps
             except GroupError as error:
                 logger.warning("no leader: %s", error)
                 self._connected.set(0)

@@ -138,7 +138,7 @@ LOST_AUDIT = _table("lost_audit_trail", {"incarnation": str, **get_type_hints(Au
 ORDERS = _table("orders", get_type_hints(Order), key=2, sums=["value", "fee", "ticks"])
 PAIRS = _table(
     "pairs",
-    {"pair": str, "first_index": int, "end_index": int, "base": str, "quote": str, "tick": Decimal, "lot": Decimal},
+    {"pair": str, "revision": int, "first_index": int, "base": str, "quote": str, "tick": Decimal, "lot": Decimal},
     key=2,
 )
 ASSETS = _table("assets", {"asset": str, "decimals": int, "unit": Decimal}, key=1)
@@ -156,7 +156,8 @@ CANDLES = _table(
     "candles",
     {"pair": str, "length_ms": int, "start_ms": int, **get_type_hints(Candle)},
     key=3,
-    sums=["quantity", "value", "taker_bid_quantity", "taker_bid_value"],
+    # Prices can exceed 64 bits in a tick that divides those of several revisions.
+    sums=["open", "high", "low", "close", "quantity", "value", "taker_bid_quantity", "taker_bid_value"],
 )
 
 for _rows, *_names in (

@@ -10,7 +10,7 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import ColumnElement, Connection, Select, Table, func, select, tuple_, union_all
 
-from orderbook.addons.history import reports, totals
+from orderbook.addons.history import reports, totals, views
 from orderbook.addons.history.database import (
     AUDIT,
     CANDLES,
@@ -18,14 +18,13 @@ from orderbook.addons.history.database import (
     EXPIRED_TRADES,
     GAPS,
     ORDERS,
-    PAIRS,
     POSITION,
     TRADES,
     TRANSFERS,
 )
 from orderbook.addons.history.records import AuditRecord, Order, Position, Trade, Transfer
 from orderbook.protocol import history_queries as queries
-from orderbook.protocol.candles import END_OF_TIME, INTERVALS, SECOND, Candle, cover, series
+from orderbook.protocol.candles import END_OF_TIME, INTERVALS, NO_TRADES, SECOND, Candle, cover, series
 
 MAX_GAPS = 1000  # in an answer
 
@@ -40,14 +39,6 @@ class Behind(Exception):
 
 class NotRetained(Exception):
     """A query begins or ends among the rows that retention deletes, or must be complete and includes a gap."""
-
-
-# Clients would misread an order that counts in the tick and lot of an earlier definition of its pair.
-_IN_PRESENT_STEPS = (
-    ~PAIRS.select()
-    .where(PAIRS.c.pair == ORDERS.c.pair, PAIRS.c.end_index < END_OF_TIME, PAIRS.c.end_index > ORDERS.c.log_index)
-    .exists()
-)
 
 
 def last_time_ms(connection: Connection, index: int = END_OF_TIME) -> int:
@@ -128,7 +119,7 @@ def _answer(connection: Connection, query: queries.RowQuery, now_ms: int, gaps: 
             wanted = _equal(ORDERS, query, "trader", "pair", "id", "client_order_id", "client_list_id", "finished")
             if query.linked or query.client_list_id:
                 wanted.append(ORDERS.c.linked_order_id.is_not(None))
-            rows, more = _page(connection, ORDERS, query.page, [[*wanted, _IN_PRESENT_STEPS]])
+            rows, more = _page(connection, ORDERS, query.page, [wanted])
             return {"orders": [Order(*row).document() for row in rows], "more": more}
         case queries.Transfers():
             rows, more = _page(connection, TRANSFERS, query.page, [_equal(TRANSFERS, query, "trader", "reference")])
@@ -232,9 +223,9 @@ def _candles(connection: Connection, query: queries.Candles, now_ms: int, gaps: 
     rows = connection.execute(_stored(query.pair, interval.stored_ms, start_ms, end_ms).order_by(CANDLES.c.start_ms))
     parts = [(row[0], Candle(*row[1:])) for row in rows]
     before = _last_second(connection, query.pair, start_ms)
-    candles = [
+    candles: list[Document] = [
         {"start_ms": interval.start(number), "end_ms": interval.start(number + 1) - 1, **candle.document()}
-        for number, candle in series(interval, numbers, parts, before.close if before else 0)
+        for number, candle in series(interval, numbers, parts, Candle(*before[1:]) if before else NO_TRADES)
     ]
     for candle in candles:
         candle["complete"] = True
@@ -263,14 +254,19 @@ def _statistics(connection: Connection, pair: str, start_ms: int, now_ms: int, g
         return None
     before = _last_second(connection, pair, start_ms)
     rows = connection.execute(union_all(*(_stored(pair, *part) for part in cover(start_ms))))
-    total = reduce(Candle.followed_by, (Candle(*row[1:]) for row in sorted(rows)), Candle.empty(last.close))
+    total = reduce(Candle.followed_by, (Candle(*row[1:]) for row in sorted(rows)), Candle(*last[1:]).empty())
+    is_known = before is not None and not (gaps and before.start_ms <= gaps[-1].end_ms)
+    previous = Candle(*before[1:]) if is_known else total
+    # Retention may have deleted the last trade.
+    trade = Trade(*newest[0]).candle(views.steps_of(connection, [pair])) if newest else total.empty()
+    total = total.comparable_to(previous).comparable_to(trade)
     return {
         "pair": pair,
         "start_ms": start_ms,
         "end_ms": now_ms,
         **total.document(),
-        "previous_close": None if before is None or (gaps and before.start_ms <= gaps[-1].end_ms) else before.close,
-        "last_quantity": newest[0].quantity if newest else 0,  # retention may have deleted the trade
+        "previous_close": previous.comparable_to(total).close if is_known else None,
+        "last_quantity": trade.comparable_to(total).quantity,
         "last_time_ms": newest[0].time_ms if newest else last.start_ms,
     }
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
 
@@ -17,7 +17,7 @@ from msgspec.structs import asdict, replace
 
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.enums import Execution, Side
-from orderbook.book.messages.events import Accepted, Amended, Cancelled, Expired, Fill, Report, Transferred
+from orderbook.book.messages.events import Accepted, Amended, Cancelled, Expired, Fill, PairDefined, Report, Transferred
 from orderbook.book.messages.queries import AssetView, PairView
 from orderbook.book.messages.raw_events import position_of, typed
 from orderbook.protocol.candles import NO_TRADES, SECOND, STORED, Candle
@@ -27,6 +27,7 @@ from raftgroup.state_machine import RawEvent
 _OF_ONE_ORDER = {c.ACCEPTED, c.CANCELLED, c.AMENDED, c.EXPIRED, c.REPORT}  # the id follows kind and offset
 _EXECUTION = position_of(Report, "execution")
 NOT_STORED = (c.REJECTED, c.MAILBOX_CHANGED)
+StepsByRevision = Mapping[tuple[str, int], tuple[str, str]]  # (pair, revision): (tick, lot)
 _REPEATS = (c.EXECUTION_DUPLICATE, c.EXECUTION_STATUS)
 _REPORTED = (
     "quantity", "open", "filled", "value", "fee", "client_order_id", "client_list_id", "post_only", "take_profit",
@@ -71,19 +72,22 @@ def entry_of(log_index: int, time_ms: int, stored: dict[int, RawEvent]) -> Entry
 
 
 class Definition(NamedTuple):
-    """The steps of a pair from an index on."""
+    """The steps of a revision of a pair, and the index at which the history has learnt them."""
 
     log_index: int
     pair: str
+    revision: int
     tick: str
     lot: str
 
 
 def definitions_of(entries: Iterable[Entry]) -> Iterator[Definition]:
     for entry in entries:
-        for record in entry.audited:
-            if record.event == "pair_defined":
-                yield Definition(entry.log_index, *(record.detail[name] for name in Definition._fields[1:]))
+        for ordinal, event in enumerate(entry.events):
+            if event[0] == c.PAIR_DEFINED:
+                defined = typed(event, (entry.log_index, ordinal))
+                assert isinstance(defined, PairDefined)
+                yield Definition(entry.log_index, defined.pair, defined.revision, defined.tick, defined.lot)
 
 
 class Batch(NamedTuple):
@@ -121,6 +125,11 @@ class Trade(NamedTuple):
     aggregate_last_id: int | None = None
     bid_list_id: int | None = None  # of a linked order: the id of the limit order
     ask_list_id: int | None = None
+    revision: int = 0
+
+    def candle(self, steps: StepsByRevision) -> Candle:
+        tick, lot = steps[self.pair, self.revision]
+        return Candle.of_trade(self.id, self.price, self.quantity, self.taker_side == "bid", tick, lot)
 
     def document(self, viewer: str | None) -> dict[str, Any]:
         """Return the fill with the name and the fee of ``viewer`` only. None shows those of both traders."""
@@ -145,8 +154,8 @@ class Trade(NamedTuple):
         return {**self._public(), **ids, "quantity": self.aggregate_quantity}
 
     def _public(self) -> dict[str, Any]:
-        sequence = [self.log_index, self.ordinal]
-        return {"sequence": sequence, "time_ms": self.time_ms, "price": self.price, "taker_side": self.taker_side}
+        terms = {"price": self.price, "taker_side": self.taker_side, "revision": self.revision}
+        return {"sequence": [self.log_index, self.ordinal], "time_ms": self.time_ms, **terms}
 
 
 class Order(Struct):
@@ -194,6 +203,7 @@ class Order(Struct):
     has_reports: bool = False
     ticks: int = 0
     lots: int = 0
+    revision: int = 0
 
     @property
     def sequence(self) -> tuple[int, int]:
@@ -287,7 +297,7 @@ def trades_of(entry: Entry) -> Iterator[Trade]:
             case Fill() as fill:
                 terms = fill.pair, fill.time_ms, fill.price, fill.quantity, fill.taker_side.value
                 parties = fill.bid_order_id, fill.ask_order_id, fill.bid_trader, fill.ask_trader
-                trades.append(Trade(entry.log_index, ordinal, fill.trade_id, *terms, *parties))
+                trades.append(Trade(entry.log_index, ordinal, fill.trade_id, *terms, *parties, revision=fill.revision))
             case Report(execution=Execution.TRADE) as report:  # it follows its fill
                 last, fee, list_id = trades[-1], report.last_fee, report.linked_order_id or None
                 list_id = list_id if report.trigger_price else list_id and report.order_id
@@ -301,12 +311,12 @@ def trades_of(entry: Entry) -> Iterator[Trade]:
         yield from run[1:]
 
 
-def _aggregate_key(trade: Trade) -> tuple[str, int, str, int]:
+def _aggregate_key(trade: Trade) -> tuple[str, int, int, str, int]:
     taker = trade.bid_order_id if trade.taker_side == "bid" else trade.ask_order_id
-    return trade.pair, trade.price, trade.taker_side, taker
+    return trade.pair, trade.revision, trade.price, trade.taker_side, taker
 
 
-def candles_of(trades: Iterable[Trade]) -> dict[str, dict[tuple[int, int], Candle]]:
+def candles_of(trades: Iterable[Trade], steps: StepsByRevision) -> dict[str, dict[tuple[int, int], Candle]]:
     """Return the stored candles of these trades alone, by pair and then by (length, start)."""
     by_pair: defaultdict[str, list[Trade]] = defaultdict(list)
     for trade in trades:
@@ -316,9 +326,7 @@ def candles_of(trades: Iterable[Trade]) -> dict[str, dict[tuple[int, int], Candl
         for time_ms, run in groupby(by_pair[pair], lambda trade: trade.time_ms - trade.time_ms % SECOND):
             second = NO_TRADES
             for each in run:
-                second = second.followed_by(
-                    Candle.of_trade(each.id, each.price, each.quantity, each.taker_side == "bid")
-                )
+                second = second.followed_by(each.candle(steps))
             add_second(candles, time_ms, second)
     return found
 
@@ -422,6 +430,7 @@ def _new_order(time_ms: int, event: Accepted[int] | Report[int]) -> Order:
         open=event.quantity,
         expires=event.expires or None,
         post_only=event.post_only,
+        revision=event.revision,
     )
 
 

@@ -10,6 +10,7 @@ import json
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
+from functools import reduce
 from operator import itemgetter
 from typing import Any, NamedTuple
 
@@ -62,15 +63,16 @@ def statement(
 
 def report(connection: Connection, query: queries.Report, reach: Reach) -> Report:
     sums = opening, closing, _ = _totals(connection, query, reach, [VENUE, FEE_ACCOUNT])
-    pairs = []
-    for name, pair in sorted(query.pairs.items()):
-        keys = (Key(VENUE, name, side) for side in ("bid", "ask"))
+    by_pair: defaultdict[str, list[PairTotals]] = defaultdict(list)  # one for each revision
+    for item, steps in query.pairs.items():
+        keys, name = (Key(VENUE, item, side) for side in ("bid", "ask")), _pair_of(item)
         bids, asks = (closing.get(key, Sums()).plus(opening.get(key, Sums()), -1) for key in keys)
         if bids.events:
             base, quote = (query.decimals.get(asset, 0) for asset in name.split("/"))
-            volume = {"quantity": _product(bids.quantity, pair.lot), "value": _product(bids.value, pair.tick, pair.lot)}
+            quantity, value = _product(bids.quantity, steps.lot), _product(bids.value, steps.tick, steps.lot)
             fees = {"base_fees": _amount(bids.fee, base), "quote_fees": _amount(asks.fee, quote)}
-            pairs.append(PairTotals(pair=name, trades=bids.events, **volume, **fees))
+            by_pair[name].append(PairTotals(pair=name, trades=bids.events, quantity=quantity, value=value, **fees))
+    pairs = [reduce(_sum, by_pair[name]) for name in sorted(by_pair)]
     supply = _balances(query, reach, sums, VENUE, query.supply) if query.decimals else []
     fee_account = _balances(query, reach, sums, FEE_ACCOUNT, query.balances) if query.decimals else []
     head = _head(connection, query.period, reach, VENUE, supply + fee_account)
@@ -78,6 +80,16 @@ def report(connection: Connection, query: queries.Report, reach: Reach) -> Repor
         head["reconciled"] = False
         head["notes"].append(Note(code="empty", message="the group has no accounts or assets to compare"))
     return Report(**head, pairs=pairs, supply=supply, fee_account=fee_account)
+
+
+def _pair_of(revision_name: str) -> str:
+    return revision_name.partition("#")[0]
+
+
+def _sum(first: PairTotals, second: PairTotals) -> PairTotals:
+    names = "quantity", "value", "base_fees", "quote_fees"
+    sums = {name: Decimal(plain(EXACT.add(getattr(first, name), getattr(second, name)))) for name in names}
+    return PairTotals(pair=first.pair, trades=first.trades + second.trades, **sums)
 
 
 # --- balances ---------------------------------------------------------------------------------------------------------
@@ -97,7 +109,7 @@ def _by_asset(query: queries.OfPeriod, sums: Totals, trader: str) -> defaultdict
             if owner == trader:
                 assets[item].update({f"{kind}s": quantity, "withdrawing": value})
             continue
-        (base, quote), pair, sign = item.split("/"), query.pairs[item], 1 if kind == "bid" else -1
+        (base, quote), pair, sign = _pair_of(item).split("/"), query.pairs[item], 1 if kind == "bid" else -1
         received = assets[base if kind == "bid" else quote]
         if owner == trader:
             assets[base]["trades"] += sign * quantity * pair.base_units
@@ -226,7 +238,7 @@ def _lines(query: queries.Statement, row: Trade | Transfer) -> Iterator[Line]:
         units = dict(zip(("amount", "withdrawing"), row.changes(), strict=True))
         yield line(row.asset, units, type=type, reference=row.reference, detail=row.reason)
         return
-    (base, quote), pair = row.pair.split("/"), query.pairs[row.pair]
+    (base, quote), pair = row.pair.split("/"), query.pairs[queries.revision_name(row.pair, row.revision)]
     quantity, value = row.quantity * pair.base_units, row.price * row.quantity * pair.quote_units
     terms = {"pair": row.pair, "price": _product(row.price, pair.tick), "reference": str(row.id)}
     if row.bid_trader == query.trader:

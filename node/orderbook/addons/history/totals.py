@@ -18,6 +18,7 @@ from sqlalchemy import Connection, func, select
 from orderbook.addons.history.database import CHUNK, ENTRIES, QUARTERS, RUNNING_TOTALS, TRADES, TRANSFERS, chunks, store
 from orderbook.addons.history.records import Entry, Trade, Transfer
 from orderbook.protocol.candles import END_OF_TIME
+from orderbook.protocol.history_queries import revision_name
 from orderbook.protocol.periods import QUARTER
 
 VENUE = ""  # as a trader: the sum of all traders
@@ -25,7 +26,7 @@ MAX_UNDONE = 50_000  # trades or transfers that a query may subtract
 
 
 class Key(NamedTuple):
-    """``item`` and ``kind`` are a pair and a side, or an asset and a type of transfer."""
+    """``item`` and ``kind`` are the ``revision_name`` of a pair and a side, or an asset and a type of transfer."""
 
     trader: str
     item: str
@@ -57,9 +58,10 @@ def _changes_of(rows: Iterable[Trade | Transfer]) -> dict[Key, dict[int, Sums]]:
             for trader in row.trader, VENUE:
                 parts[trader, row.asset, row.type, quarter_ms].append((*row.changes(), 0))
             continue
+        item = revision_name(row.pair, row.revision)
         for side, owner, fee in ("bid", row.bid_trader, row.bid_fee), ("ask", row.ask_trader, row.ask_fee):
             for trader in owner, VENUE:
-                parts[trader, row.pair, side, quarter_ms].append((row.quantity, row.price * row.quantity, fee))
+                parts[trader, item, side, quarter_ms].append((row.quantity, row.price * row.quantity, fee))
     changes: defaultdict[Key, dict[int, Sums]] = defaultdict(dict)
     for (trader, item, kind, quarter_ms), figures in parts.items():
         changes[Key(trader, item, kind)][quarter_ms] = Sums(len(figures), *map(sum, zip(*figures, strict=True)))

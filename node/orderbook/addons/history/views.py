@@ -1,7 +1,7 @@
 """Views in decimals for SQL users, and the tables ``pairs`` and ``assets`` that they need.
 
-A pair that has never traded can be delisted and defined again with other steps. So ``pairs`` has a row for each
-definition, which is valid from ``first_index`` until before ``end_index``. All trades belong to the last one.
+A pair that is listed again can get other steps. So ``pairs`` has a row for each revision, and each trade and order
+names its own. A candle has its steps itself.
 """
 
 from __future__ import annotations
@@ -13,9 +13,8 @@ from decimal import Decimal
 from sqlalchemy import Connection, text
 
 from orderbook.addons.history.database import ASSETS, PAIRS, store
-from orderbook.addons.history.records import Definition
+from orderbook.addons.history.records import Definition, StepsByRevision
 from orderbook.book.messages.queries import AssetView
-from orderbook.protocol.candles import END_OF_TIME
 
 _LAST_MS = 253_402_300_799_999  # the end of the year 9999; a later time from a client would fail the whole query
 # What the upper-case functions in the views stand for. SQLite has no decimals: it rounds to the 15 digits of a float.
@@ -35,7 +34,7 @@ _FUNCTIONS = {
 _UNITS = """LEFT JOIN (
     SELECT pairs.*, coalesce(b.unit, lot) AS base_unit, coalesce(q.unit, tick * lot) AS quote_unit
     FROM pairs LEFT JOIN assets b ON b.asset = base LEFT JOIN assets q ON q.asset = quote
-) p ON p.pair = r.pair"""
+) p ON p.pair = r.pair AND p.revision = r.revision"""
 _VIEWS = {
     "decimal_trades": f"""
         log_index, ordinal, time_ms, TIME(time_ms) AS time, id, r.pair, DECIMAL(price * tick) AS price,
@@ -43,7 +42,7 @@ _VIEWS = {
         bid_order_id, ask_order_id, TEXT(bid_trader) AS bid_trader, TEXT(ask_trader) AS ask_trader,
         DECIMAL(bid_fee * base_unit) AS bid_fee, base AS bid_fee_asset,
         DECIMAL(ask_fee * quote_unit) AS ask_fee, quote AS ask_fee_asset
-        FROM trades r {_UNITS} AND end_index = {END_OF_TIME}""",
+        FROM trades r {_UNITS}""",
     "decimal_orders": f"""
         log_index, ordinal, time_ms, TIME(time_ms) AS time, id, r.pair, TEXT(trader) AS trader, side, type,
         time_in_force, status, reason, DECIMAL(price * tick) AS price, DECIMAL(trigger_price * tick) AS trigger_price,
@@ -52,17 +51,20 @@ _VIEWS = {
         DECIMAL(fee * CASE side WHEN 'bid' THEN base_unit ELSE quote_unit END) AS fee,
         CASE side WHEN 'bid' THEN base ELSE quote END AS fee_asset,
         client_order_id, TIME(expires) AS expires, TIME(updated_ms) AS updated, finished, complete
-        FROM orders r {_UNITS} AND log_index >= first_index AND log_index < end_index""",
+        FROM orders r {_UNITS}""",
     "decimal_transfers": """
         log_index, ordinal, time_ms, TIME(time_ms) AS time, TEXT(trader) AS trader, reference, type, status, r.asset,
         DECIMAL(amount * unit) AS amount, is_credit, DECIMAL(free * unit) AS free, DECIMAL(held * unit) AS held,
         TIME(transfer_ms) AS transfer_time, TEXT(author) AS author, TEXT(reason) AS reason
         FROM transfers r LEFT JOIN assets a ON a.asset = r.asset""",
-    "decimal_candles": f"""
-        r.pair, length_ms, start_ms, TIME(start_ms) AS start, DECIMAL(open * tick) AS open,
+    "decimal_candles": """
+        pair, length_ms, start_ms, TIME(start_ms) AS start, DECIMAL(open * tick) AS open,
         DECIMAL(high * tick) AS high, DECIMAL(low * tick) AS low, DECIMAL(close * tick) AS close,
         DECIMAL(quantity * lot) AS quantity, DECIMAL(value * tick * lot) AS value, trades, first_id = 0 AS simulated
-        FROM candles r {_UNITS} AND end_index = {END_OF_TIME}""",
+        FROM (
+            SELECT pair, length_ms, start_ms, open, high, low, close, quantity, value, trades, first_id,
+            CAST(tick AS NUMERIC) AS tick, CAST(lot AS NUMERIC) AS lot FROM candles
+        ) r""",
 }
 
 
@@ -75,13 +77,17 @@ def create(connection: Connection) -> None:
 
 
 def define_pairs(connection: Connection, definitions: Iterable[Definition]) -> None:
-    for index, pair, tick, lot in definitions:
-        is_last = PAIRS.c.pair == pair, PAIRS.c.end_index == END_OF_TIME
-        last = connection.execute(PAIRS.select().where(*is_last)).first()
-        if last is None or (last.tick, last.lot) != (Decimal(tick), Decimal(lot)):
-            connection.execute(PAIRS.update().where(*is_last).values(end_index=index))
-            row = pair, index, END_OF_TIME, *pair.split("/"), Decimal(tick), Decimal(lot)
+    for index, pair, revision, tick, lot in definitions:
+        known = connection.execute(PAIRS.select().filter_by(pair=pair, revision=revision)).first()
+        if known is None or (known.tick, known.lot) != (Decimal(tick), Decimal(lot)):
+            row = pair, revision, index, *pair.split("/"), Decimal(tick), Decimal(lot)
             store(connection, PAIRS, [row], replace=True)
+
+
+def steps_of(connection: Connection, pairs: Iterable[str]) -> StepsByRevision:
+    """Return the tick and the lot of each revision of some pairs."""
+    rows = connection.execute(PAIRS.select().where(PAIRS.c.pair.in_(set(pairs))))
+    return {(row.pair, row.revision): (f"{row.tick:f}", f"{row.lot:f}") for row in rows}
 
 
 def define_assets(connection: Connection, assets: Iterable[AssetView]) -> None:
@@ -92,4 +98,3 @@ def define_assets(connection: Connection, assets: Iterable[AssetView]) -> None:
 def rewind(connection: Connection, shared: int) -> None:
     """Undo the definitions after the index ``shared``. An asset is replaced if it is defined again."""
     connection.execute(PAIRS.delete().where(PAIRS.c.first_index > shared))
-    connection.execute(PAIRS.update().where(PAIRS.c.end_index > shared).values(end_index=END_OF_TIME))

@@ -80,7 +80,8 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
         return position
     views.define_assets(connection, batch.assets)
     if batch.missing:
-        views.define_pairs(connection, (Definition(position.log_index + 1, *pair[:3]) for pair in batch.pairs))
+        known = [(pair.pair, one.revision, one.tick, one.lot) for pair in batch.pairs for one in pair.all_steps()]
+        views.define_pairs(connection, (Definition(position.log_index + 1, *steps) for steps in known))
         position = _add_gap(connection, position, batch)
         connection.execute(ORDERS.update().where(~ORDERS.c.finished).values(complete=False))
     stored = [(entry, records.stored_events(entry)) for entry in batch.entries if entry.log_index > position.log_index]
@@ -88,6 +89,7 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     store(connection, ENTRIES, [(*entry[:2], msgspec.msgpack.encode(events)) for entry, events in stored if events])
     if position.gaps and entries:
         connection.execute(GAPS.update().where(GAPS.c.end_ms == END_OF_TIME).values(end_ms=entries[0].time_ms))
+    views.define_pairs(connection, records.definitions_of(entries))
     trades = [trade for entry in entries for trade in records.trades_of(entry)]
     store(connection, TRADES, trades)
     _add_to_candles(connection, trades)
@@ -95,7 +97,6 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     store(connection, TRANSFERS, transfers)
     totals.add(connection, [*trades, *transfers])
     totals.add_quarters(connection, entries)
-    views.define_pairs(connection, records.definitions_of(entries))
     store(connection, AUDIT, (record for entry, _ in stored for record in records.audit_records_of(entry)))
     orders = _open_orders(connection, records.earlier_order_ids(entries))
     store(connection, ORDERS, map(astuple, records.apply(orders, entries)), replace=True)
@@ -142,9 +143,10 @@ def _open_orders(connection: Connection, ids: set[int]) -> dict[int, Order]:
     return found
 
 
-def _add_to_candles(connection: Connection, trades: Iterable[Trade]) -> None:
+def _add_to_candles(connection: Connection, trades: list[Trade]) -> None:
     changed: list[tuple[Any, ...]] = []
-    for pair, candles in records.candles_of(trades).items():
+    steps = views.steps_of(connection, (trade.pair for trade in trades)) if trades else {}
+    for pair, candles in records.candles_of(trades, steps).items():
         for starts in chunks(list({start_ms for _, start_ms in candles})):
             where = CANDLES.c.pair == pair, CANDLES.c.length_ms.in_(STORED), CANDLES.c.start_ms.in_(starts)
             for _, length_ms, start_ms, *stored in connection.execute(CANDLES.select().where(*where)):
@@ -288,7 +290,7 @@ def _rewind_trades(connection: Connection, incarnation: str, shared: int) -> Non
         connection.execute(CANDLES.delete().where(CANDLES.c.pair == pair, CANDLES.c.start_ms >= day_ms))
         kept = TRADES.select().where(TRADES.c.pair == pair, TRADES.c.time_ms >= day_ms).order_by(*TRADES.primary_key)
         for rows in connection.execute(kept.execution_options(yield_per=CHUNK)).partitions():
-            _add_to_candles(connection, map(Trade._make, rows))
+            _add_to_candles(connection, [*map(Trade._make, rows)])
 
 
 def _rewind_orders(connection: Connection, shared: int) -> None:

@@ -52,7 +52,7 @@ class PopulationRun:
         self.accepted = 0
         self.fills = 0
         self.problems: Counter[str] = Counter()
-        self._warn = warn
+        self._warn, self._seed, self._size = warn, seed, size
         self._populations = [Population(seed, size, terms_of(pair)) for pair in pairs]
         self._decimals: dict[str, int] = {}  # by asset
         self._funds: Counter[str] = Counter()
@@ -101,6 +101,10 @@ class PopulationRun:
     async def _step(self, client: AsyncTrading, sender: Sender, population: Population) -> None:
         top = await client.query(TopOfBook(population.terms.pair), consistency="weak")
         if top is None:  # this node has not applied the definition of the pair yet
+            return
+        if top.revision > population.terms.revision:  # the pair was listed again, perhaps with other steps
+            [view] = (view for view in await client.query(Pairs()) if view.pair == top.pair)
+            self._populations[self.pairs.index(top.pair)] = Population(self._seed, self._size, terms_of(view))
             return
         commands = population.step(Quote(*(levels[0][0] if levels else None for levels in (top.bids, top.asks))))
         short_of_funds = set()

@@ -142,6 +142,7 @@ def command(
 # --- orders -----------------------------------------------------------------------------------------------------------
 
 _Trader = Annotated[Name, About("by default the client itself; only admins can name another trader")]
+_PresentRevision = Annotated[Revision, About("must be that of the pair, which grows when the pair is listed again")]
 _AnyOrderId = Annotated[OrderId | ClientOrderId, About("id of the order, or its client order id")]
 
 
@@ -197,7 +198,7 @@ class Order(OrderTerms[int]):
     type: OrderType = OrderType.LIMIT
     _: KW_ONLY
     reuses_id_of: Annotated[OrderId | None, About("take over the `client_order_id` of this finished order")] = None
-    revision: Revision = 0
+    revision: _PresentRevision = 0
 
     def __post_init__(self) -> None:
         for field, enum in _ENUM_FIELDS:
@@ -280,9 +281,11 @@ class CancelOrder(Command):
     quantity: Annotated[Lots[int] | None, About("the part to cancel; by default the whole order")] = None
     trader: _Trader = ""
     unless_filled: Annotated[bool, About("reject the cancel if a part of the order is filled")] = False
+    revision: Annotated[Revision, About("with `quantity`, it must be that of the pair")] = 0
 
     def encoded(self) -> Row:
-        return (c.CANCEL, self.id, *_trimmed((self.quantity, self.trader or None, self.unless_filled or None)))
+        terms = (self.quantity, self.trader or None, self.unless_filled or None, self.revision or None)
+        return (c.CANCEL, self.id, *_trimmed(terms))
 
 
 @command(c.AMEND, TRADERS, op="amend", some_of=("price", "quantity"))
@@ -295,8 +298,8 @@ class AmendOrder(Command):
     trader: _Trader = ""
     only_reduce: Annotated[bool, About("reject the change unless it lowers the quantity and keeps the price")] = False
     client_order_id: Annotated[ClientOrderId, About("replaces that of the order, which is free at once")] = ""
-    pair: Annotated[PairName, About("reject the change unless the order has this pair and `revision`")] = ""
-    revision: Revision = 0
+    pair: Annotated[PairName, About("reject the change unless the order has this pair")] = ""
+    revision: _PresentRevision = 0
     side: Annotated[Side | None, About("reject the change unless the order has this side")] = None
 
     def encoded(self) -> Row:
@@ -358,7 +361,8 @@ class PairLimits:
 class PairSpec(PairLimits):
     """The definition of a pair. A price of 1 is one ``tick``, and a quantity of 1 is one ``lot``.
 
-    Only the limits and fees can change later. Automatic definitions use ``unless_delisted``.
+    Only the limits and fees can change while the pair is listed. Automatic definitions name their ``revision``, so that
+    they never undo a delisting.
     """
 
     pair: PairName
@@ -367,12 +371,12 @@ class PairSpec(PairLimits):
     fills_kept: Annotated[int, About("number of recent fills that the group keeps", range=(0, c.MAX_FILLS_KEPT))] = 1000
     _: KW_ONLY
     halted: Annotated[bool, About("accept orders only after the pair is resumed")] = False
-    unless_delisted: Annotated[bool, About("reject the definition if a pair of this name was delisted")] = False
+    revision: Annotated[Revision | None, About("must be above that of a delisted pair; by default the next one")] = None
 
 
 @command(c.DEFINE_PAIR, ADMINS, "POST /v1/pairs", creates=True)
 class DefinePair(Command):
-    """Define a pair. Repeating it with the same tick and lot changes nothing."""
+    """Define a pair, or list a delisted one again. Repeating it with the same tick and lot changes nothing."""
 
     spec: PairSpec
 
@@ -385,6 +389,8 @@ class ChangePair(PairLimits, Command):
     """Change the limits or fees of a pair. Omitted ones stay as they are, and open orders keep their fees."""
 
     pair: PairName
+    _: KW_ONLY
+    revision: _PresentRevision = 0
 
 
 _Cancel = Annotated[bool, About("also cancel the open orders")]
@@ -407,7 +413,7 @@ class ResumePair(Command):
 
 @command(c.DELIST_PAIR, ADMINS, "POST /v1/pairs/{base}/{quote}/delist")
 class DelistPair(Command):
-    """Delist a halted pair without orders. Its past stays readable. If it has no fill, its name is free again."""
+    """Delist a halted pair without orders. Its past stays readable, and it can be defined again."""
 
     pair: PairName
 

@@ -3,6 +3,9 @@
 The book counts prices in ticks, quantities in lots, and amounts in units of an asset: its events have ``int`` for
 ``Number``. A client converts these fields to ``Decimal``. ``time_ms`` is log time. A market order has no price.
 
+A pair that is listed again can get another tick and lot. So each event with ticks or lots has the ``revision`` of its
+pair. It is the last field, and the book omits it if it is 0.
+
 The events from ``accepted`` to ``expired``, and ``continued``, describe the displayed book: they never contain the
 hidden part of an iceberg. All that only the owner of an order may see is in its ``report``.
 
@@ -29,7 +32,15 @@ from orderbook.book.messages.enums import (
     TransferStatus,
     TransferType,
 )
-from orderbook.book.messages.field_types import UPPER_LIMIT, AssetUnits, Lots, QuoteUnits, ReceivedUnits, Ticks
+from orderbook.book.messages.field_types import (
+    UPPER_LIMIT,
+    AssetUnits,
+    Lots,
+    QuoteUnits,
+    ReceivedUnits,
+    Revision,
+    Ticks,
+)
 from orderbook.book.messages.field_types import Number as Number
 
 _ZERO: Any = 0  # a default for both kinds of Number
@@ -97,6 +108,7 @@ class Accepted(BaseEvent, Generic[Number]):
     expires: int = 0
     post_only: bool = False
     self_trade: SelfTrade = SelfTrade.ALLOW
+    revision: Revision = 0
 
 
 @dataclass(slots=True)
@@ -148,6 +160,7 @@ class Fill(BaseEvent, Generic[Number]):
     bid_trader: str
     ask_trader: str
     trade_id: int
+    revision: Revision = 0
 
     def __str__(self) -> str:
         return f"Fill(bid={self.bid_order_id}, ask={self.ask_order_id}, {self.pair}@{self.price}, qty={self.quantity})"
@@ -167,6 +180,7 @@ class Cancelled(BaseEvent, Generic[Number]):
     open: Lots[Number]
     trader: str
     reason: CancelReason
+    revision: Revision = 0
 
 
 @dataclass(slots=True)
@@ -187,6 +201,7 @@ class Amended(BaseEvent, Generic[Number]):
     old_quantity: Lots[Number]
     old_open: Lots[Number]
     kept_place: bool
+    revision: Revision = 0
 
 
 @dataclass(slots=True)
@@ -201,6 +216,7 @@ class Expired(BaseEvent, Generic[Number]):
     price: Ticks[Number]
     quantity: Lots[Number]
     trader: str
+    revision: Revision = 0
 
 
 @dataclass(slots=True)
@@ -225,6 +241,7 @@ class PairDefined(BaseEvent, Generic[Number]):
     min_quantity: Lots[Number] = _ZERO
     min_value: QuoteUnits[Number] = _ZERO
     prevent_self_trade: bool = False
+    revision: Revision = 0
 
 
 @dataclass(slots=True)
@@ -245,6 +262,7 @@ class PairChanged(BaseEvent, Generic[Number]):
     min_quantity: Lots[Number] = _ZERO
     min_value: QuoteUnits[Number] = _ZERO
     prevent_self_trade: bool = False
+    revision: Revision = 0
 
 
 @dataclass(slots=True)
@@ -255,16 +273,6 @@ class PairDelisted(BaseEvent):
 
     pair: str
     is_new: bool
-
-
-@dataclass(slots=True)
-class PairRevised(BaseEvent):
-    """Follows ``pair_defined`` if the name had another tick or lot before. Earlier events count in those."""
-
-    kind = EventKind.PAIR_REVISED
-
-    pair: str
-    revision: int
 
 
 @dataclass(slots=True)
@@ -336,6 +344,7 @@ class Continued(BaseEvent, Generic[Number]):
     open: Lots[Number]
     resting: Lots[Number]
     trader: str
+    revision: Revision = 0
 
 
 @dataclass(slots=True)
@@ -384,6 +393,7 @@ class Report(BaseEvent, Generic[Number]):
     activation_price: Ticks[Number]
     linked_order_id: int
     client_list_id: str
+    revision: Revision = 0
 
 
 @dataclass(slots=True)
@@ -572,7 +582,6 @@ Event: TypeAlias = (
     | PairDefined[Number]
     | PairChanged[Number]
     | PairDelisted
-    | PairRevised
     | Halted
     | Resumed
     | Killed

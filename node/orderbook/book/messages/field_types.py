@@ -95,7 +95,8 @@ MakerDiscount = Annotated[int, About("discount on maker fees", Unit.BASIS_POINTS
 TakerDiscount = Annotated[int, About("discount on taker fees", Unit.BASIS_POINTS, (0, c.BASIS_POINTS))]
 Decimals = Annotated[int, About("the unit of the asset is 10^-decimals", range=(0, c.MAX_DECIMALS))]
 Revision = Annotated[
-    int, About("how often the pair's name was defined again with another tick or lot", range=(0, c.MAX_PAIRS))
+    int,
+    About("selects the tick and lot of the pair; it grows when the pair is listed again", range=(0, c.MAX_REVISION)),
 ]
 OrderId = Annotated[int, POSITIVE]
 ChosenId = Annotated[

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.enums import Side, by_code
-from orderbook.book.messages.raw_events import KIND, NOT_RESTING_REASONS
+from orderbook.book.messages.events import PairDefined
+from orderbook.book.messages.raw_events import KIND, NOT_RESTING_REASONS, position_of
 from raftgroup.state_machine import RawEvent
 
 _SIDES = by_code(Side)
+_PAIR, _IS_NEW, _REVISION = (position_of(PairDefined, name) for name in ("pair", "is_new", "revision"))
 
 
 class LevelChange(NamedTuple):
@@ -49,6 +52,12 @@ def level_changes(event: RawEvent) -> tuple[LevelChange, ...]:
         gone = LevelChange(pair, _SIDES[side], old_price, -old_open, -1)
         return (gone, LevelChange(pair, _SIDES[side], price, resting, 1)) if resting else (gone,)
     return ()
+
+
+def new_revisions(events: Iterable[RawEvent]) -> dict[str, int]:
+    """Return the pairs that these events list with a revision above 0. Their later levels count in its steps."""
+    definitions = (event for event in events if event[KIND] == c.PAIR_DEFINED and len(event) > _REVISION)
+    return {event[_PAIR]: event[_REVISION] for event in definitions if event[_IS_NEW]}
 
 
 class LevelBook:

@@ -7,7 +7,7 @@ from typing import Generic
 
 from orderbook.book.messages.commands import OrderTerms
 from orderbook.book.messages.enums import CancelReason, OrderStatus, OrderType, Side
-from orderbook.book.messages.field_types import Lots, MeanTicks, Number, QuoteUnits, ReceivedUnits, Ticks
+from orderbook.book.messages.field_types import Lots, MeanTicks, Number, QuoteUnits, ReceivedUnits, Revision, Ticks
 
 
 @dataclass
@@ -45,3 +45,4 @@ class OrderState(OrderTerms[Number], _LeadingFields[Number]):
     """
 
     arrival: int = 0
+    revision: Revision = 0

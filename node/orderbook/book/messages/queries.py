@@ -26,7 +26,7 @@ class TopOfBook(NamedTuple):
 
 
 class PackedLevels(NamedTuple):
-    """Get (pair, bids, asks) for one or all pairs. A side is bytes: a ``PACKED_LEVEL`` for each level, best first.
+    """Get (pair, bids, asks, revision) for one or all pairs. A side is a ``PACKED_LEVEL`` for each level, best first.
 
     For a deep book this is much faster than ``TopOfBook``, because it creates no objects for the levels.
     """
@@ -187,6 +187,7 @@ class BookView(NamedTuple):
     pair: str
     bids: list[tuple[int, int, int]]
     asks: list[tuple[int, int, int]]
+    revision: int = 0
 
 
 class FillsView(NamedTuple):
@@ -200,7 +201,19 @@ class FillsView(NamedTuple):
     gap: bool
 
 
+class Steps(NamedTuple):
+    """The tick and the lot of a revision of a pair, and the units in a lot and in a tick times a lot."""
+
+    tick: str
+    lot: str
+    base_units: BaseUnits[int]
+    quote_units: QuoteUnits[int]
+    revision: int = 0
+
+
 class PairView(NamedTuple):
+    """``has_traded`` includes the ``earlier`` revisions, unlike ``last_price``."""
+
     pair: str
     tick: str
     lot: str
@@ -222,6 +235,12 @@ class PairView(NamedTuple):
     quote_units: QuoteUnits[int] = 1  # in a tick times a lot
     delisted: bool = False
     revision: int = 0
+    has_traded: bool = False
+    earlier: tuple[Steps, ...] = ()
+
+    def all_steps(self) -> list[Steps]:
+        """Return the steps of each revision, oldest first."""
+        return [*self.earlier, Steps(self.tick, self.lot, self.base_units, self.quote_units, self.revision)]
 
 
 class AssetView(NamedTuple):

@@ -159,7 +159,8 @@ def addition_in(raw: RawEvent) -> str:
 BID_TRADER: Final = position_of(Fill, "bid_trader")
 ASK_TRADER: Final = position_of(Fill, "ask_trader")
 _TRADER = {kind: layout.positions["trader"] for kind, layout in LAYOUTS.items() if "trader" in layout.positions}
-_ACCEPTED_TERMS = position_of(Accepted, "expires")  # the fields from here on are private
+_ACCEPTED_TERMS = position_of(Accepted, "expires")  # the fields from here on are private, except for the revision
+_ACCEPTED_REVISION = position_of(Accepted, "revision")
 _PRIVATE = {
     c.REJECTED, c.CANCELLED_ALL, c.REPORT, c.TIMER_SET, c.SUSPENDED, c.REINSTATED, c.TRANSFERRED, c.TRANSFER_REPEATED,
 }  # fmt: skip
@@ -184,24 +185,27 @@ def public(event: RawEvent) -> RawEvent | None:
     kind = event[KIND]
     if kind == c.ACCEPTED:  # only the fills of an order that never rests are public
         _, _, id, pair, side, price, quantity, resting, _, type, time_in_force = event[:_ACCEPTED_TERMS]
-        return (kind, 0, id, pair, side, price, quantity, resting, "", type, time_in_force) if resting else None
+        revision = event[_ACCEPTED_REVISION:]
+        end = [0, False, c.ALLOW, *revision] if revision else []
+        return (kind, 0, id, pair, side, price, quantity, resting, "", type, time_in_force, *end) if resting else None
     if kind == c.FILL:
         return (kind, 0, *event[FIRST_FIELD:BID_TRADER], "", "", *event[ASK_TRADER + 1 :])
     if kind == c.CANCELLED:
-        _, _, id, pair, side, price, quantity, open, _, reason = event
+        _, _, id, pair, side, price, quantity, open, _, reason, *end = event
         if reason in NOT_RESTING_REASONS or quantity == 0:
             return None
         reason = reason if reason == c.TRADING_HALTED else c.REQUESTED
-        return (kind, 0, id, pair, side, price, quantity, open, "", reason)
+        return (kind, 0, id, pair, side, price, quantity, open, "", reason, *end)
     if kind == c.EXPIRED:
-        _, _, id, pair, side, price, quantity, _ = event
-        return (c.CANCELLED, 0, id, pair, side, price, quantity, 0, "", c.REQUESTED)
+        _, _, id, pair, side, price, quantity, _, *end = event
+        return (c.CANCELLED, 0, id, pair, side, price, quantity, 0, "", c.REQUESTED, *end)
     if kind == c.AMENDED:
-        _, _, id, pair, side, price, _, open, resting, _, old_price, _, old_open, kept_place = event
+        _, _, id, pair, side, price, _, open, resting, _, old_price, _, old_open, kept_place, *end = event
         if kept_place and open == old_open:
             return None
-        return (kind, 0, id, pair, side, price, open, open, resting, "", old_price, old_open, old_open, kept_place)
+        old = (old_price, old_open, old_open)
+        return (kind, 0, id, pair, side, price, open, open, resting, "", *old, kept_place, *end)
     if kind == c.CONTINUED:
-        _, _, id, pair, side, price, _, open, resting, _ = event
-        return (kind, 0, id, pair, side, price, open, open, resting, "") if resting else None
+        _, _, id, pair, side, price, _, open, resting, _, *end = event
+        return (kind, 0, id, pair, side, price, open, open, resting, "", *end) if resting else None
     return None if kind in _PRIVATE or traders_of(event) else event

@@ -59,6 +59,7 @@ from orderbook.book.messages.queries import (
     ReferencesView,
     SideStatistics,
     Statistics,
+    Steps,
     TopOfBook,
     TransferState,
     Withdrawals,
@@ -74,7 +75,7 @@ from orderbook.book.state.book import Book
 from orderbook.book.state.ledger import Asset, Withdrawal
 from orderbook.book.state.mailboxes import Mailbox
 from orderbook.book.state.orders import Details, LiveOrder, TraderState, Trigger
-from orderbook.book.state.pairs import BookSide, FillRing, Pair
+from orderbook.book.state.pairs import BookSide, FillRing, FillRow, Pair
 from orderbook.book.state.references import status_of, time_of, type_of
 
 
@@ -84,7 +85,7 @@ def answer(book: Book, query: Any) -> Any:
         return _top_of_book(book, query)
     if isinstance(query, PackedLevels):
         pairs = [pair for pair in book.pairs.values() if query.pair in (None, pair.name)]
-        return [(pair.name, pair.bids.levels.packed(), pair.asks.levels.packed()) for pair in pairs]
+        return [(pair.name, pair.bids.levels.packed(), pair.asks.levels.packed(), pair.revision) for pair in pairs]
     if isinstance(query, Fills):
         return [typed(event, (index, ordinal)) for index, ordinal, event in _fills(book, query).fills]
     if isinstance(query, KeptFills):
@@ -95,8 +96,6 @@ def answer(book: Book, query: Any) -> Any:
         return [state_of(order) for order in _orders(book, query)]
     if isinstance(query, FindOrder):
         order = _find_order(book, query)
-        if isinstance(order, LiveOrder) and not _is_current(book, order):
-            return order.number if isinstance(query.id, str) else None
         return state_of(order) if isinstance(order, LiveOrder) else order
     if isinstance(query, Assets | Balances | HasAccount | IsClosed | BrokenInvariants):
         return _about_accounts(book, query)
@@ -222,7 +221,7 @@ def _top_of_book(book: Book, query: TopOfBook) -> BookView | None:
     pair = book.pairs.get(query.pair)
     if pair is None:
         return None
-    return BookView(pair.name, levels_of(pair.bids, query.depth), levels_of(pair.asks, query.depth))
+    return BookView(pair.name, levels_of(pair.bids, query.depth), levels_of(pair.asks, query.depth), pair.revision)
 
 
 def levels_of(side: BookSide, depth: int) -> list[tuple[int, int, int]]:
@@ -236,17 +235,22 @@ def levels_of(side: BookSide, depth: int) -> list[tuple[int, int, int]]:
 
 def _fills(book: Book, query: Fills | KeptFills) -> FillsView:
     if query.pair is None:
-        rings = [pair.fills for pair in book.pairs.values()]
+        pairs = book.pairs_by_index
     else:
-        pair = book.pairs.get(query.pair)
-        rings = [] if pair is None else [pair.fills]
-    found = [fill for ring in rings for fill in ring.oldest_first()]
+        present = book.pairs.get(query.pair)
+        pairs = [] if present is None else present.revisions()
+    found = [fill for pair in pairs for fill in _kept_fills(pair)]
     if query.since is not None:
         after = tuple(query.since)
         found = [(index, ordinal, event) for index, ordinal, event in found if (index, ordinal) > after]
-    if len(rings) > 1:
+    if len(pairs) > 1:
         found.sort()  # by sequence, which is unique
-    return FillsView(found, query.since is not None and any(_has_gap(ring, query.since) for ring in rings))
+    return FillsView(found, query.since is not None and any(_has_gap(pair.fills, query.since) for pair in pairs))
+
+
+def _kept_fills(pair: Pair) -> list[FillRow]:
+    rows = pair.fills.oldest_first()
+    return [(index, ordinal, (*event, pair.revision)) for index, ordinal, event in rows] if pair.revision else rows
 
 
 def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
@@ -263,7 +267,7 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
 def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
     limit = checked_limit(query.limit)
     if isinstance(query, FinishedOrders):
-        kept = [order for order in kept_orders(book, book.trader_named(query.trader)) if _is_current(book, order)]
+        kept = kept_orders(book, book.trader_named(query.trader))
         return [order for order in reversed(kept) if query.pair in (None, order.side.pair.name)][:limit]
     after = query.after
     if after is not None and [*map(_is_positive, after)] != [True, True]:
@@ -309,12 +313,8 @@ def state_of(order: LiveOrder) -> OrderState[int]:
         activation_price=trigger.activation or None,
         linked_order_id=details.linked_id or None,
         client_list_id=details.client_list_id,
+        revision=order.side.pair.revision,
     )
-
-
-def _is_current(book: Book, order: LiveOrder) -> bool:
-    """Return whether a kept order counts in the present tick and lot of its pair. Clients would misread others."""
-    return order.side.pair.revision == book.pairs[order.side.pair.name].revision
 
 
 def _find_order(book: Book, query: FindOrder) -> LiveOrder | int | None:
@@ -338,7 +338,9 @@ def _is_positive(value: object) -> bool:
 def _pair_view(pair: Pair) -> PairView:
     limits = (pair.max_quantity, pair.min_price, pair.max_price)
     trading = (*pair.controls(), pair.last_price, pair.base_units, pair.quote_units, pair.is_delisted, pair.revision)
-    return PairView._make((pair.name, pair.tick, pair.lot, pair.fills.capacity, *limits, pair.is_halted, *trading))
+    earlier = [Steps(one.tick, one.lot, one.base_units, one.quote_units, one.revision) for one in pair.revisions()[:-1]]
+    definition = (pair.name, pair.tick, pair.lot, pair.fills.capacity)
+    return PairView._make((*definition, *limits, pair.is_halted, *trading, pair.has_traded(), tuple(earlier)))
 
 
 def _limits(book: Book, name: str) -> LimitsView:

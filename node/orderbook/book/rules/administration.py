@@ -6,8 +6,8 @@ a limit unchanged. The *controls* of a pair are its settings from ``max_value`` 
 Both the leader and the operator may propose the configured pairs. Therefore a repeated definition with the same tick
 and lot changes nothing, not even the limits. A different tick or lot is rejected with ``pair_exists``.
 
-A delisted pair stays in the state, so that its past is readable and those automatic definitions do not bring it back.
-If it has no fill, a new pair may take its name or its symbol.
+A delisted pair stays in the state, so that its past is readable. A definition lists it again with a greater revision.
+The automatic definitions name their revision, so they do not bring back a pair that an administrator has delisted.
 
 CONFIGURE sets the limits of one trader, or without a trader the defaults. Nil leaves a limit unchanged, and 0 means
 unlimited. If all are nil, the trader returns to the defaults. Lowering a limit does not cancel orders.
@@ -125,9 +125,7 @@ def increment(value: Any) -> str | None:
 
 def _define_pair(book: Book, command: CommandReader) -> i64:
     halted = command.field_or(at.DEFINE_PAIR_HALTED, NO)
-    unless_delisted = command.field_or(at.DEFINE_PAIR_UNLESS_DELISTED, NO)
-    has_flags = halted in (NO, YES) and unless_delisted in (NO, YES)
-    if not command.ends_between(at.PAIR, at.DEFINE_PAIR_UNLESS_DELISTED) or not has_flags:
+    if not command.ends_between(at.PAIR, at.DEFINE_PAIR_REVISION) or halted not in (NO, YES):
         return c.MALFORMED
     name = command.text(at.PAIR)
     if name is None or not is_pair_name(name) or (book.has_accounts and len(set(name.split("/"))) == 1):
@@ -139,35 +137,36 @@ def _define_pair(book: Book, command: CommandReader) -> i64:
     fills_kept = command.field_or(at.DEFINE_PAIR_FILLS_KEPT, _DEFAULT_FILLS_KEPT)
     if not 0 <= fills_kept <= c.MAX_FILLS_KEPT:
         return c.INVALID_LIMIT
-    new = Pair(name, len(book.pairs_by_index), tick, lot, fills_kept)
-    new.is_halted = halted == YES
     known = book.pairs.get(name)
-    reason = _set_limits(book, new, command, at.DEFINE_PAIR_LIMITS) or _add_pair(book, new, unless_delisted == YES)
+    revision = command.field_or(
+        at.DEFINE_PAIR_REVISION, 0 if known is None else min(known.revision + 1, c.MAX_REVISION)
+    )
+    if not 0 <= revision <= c.MAX_REVISION:
+        return book.explain(c.INVALID_LIMIT, f"a revision is 0 to {c.MAX_REVISION}")
+    new = Pair(name, len(book.pairs_by_index), tick, lot, fills_kept)
+    new.is_halted, new.revision = halted == YES, revision
+    reason = _set_limits(book, new, command, at.DEFINE_PAIR_LIMITS) or _add_pair(book, new)
     if reason != c.OK:
         return reason
     pair = book.pairs[name]
     limits = (pair.fills.capacity, pair.max_quantity, pair.min_price, pair.max_price)
     book.events.write(c.PAIR_DEFINED, name, tick, lot, *limits, pair is new, *_controls_in_event(pair))
-    if known is not None and known.revision != pair.revision:
-        book.events.write(c.PAIR_REVISED, name, pair.revision)
     if pair is new and pair.is_halted:
         book.events.write(c.HALTED, name)
     return c.OK
 
 
-def _add_pair(book: Book, pair: Pair, unless_delisted: bool) -> i64:
+def _add_pair(book: Book, pair: Pair) -> i64:
     """Add a pair, unless it is listed."""
     known = book.pairs.get(pair.name)
-    if known is not None:
-        has_same_steps = known.tick == pair.tick and known.lot == pair.lot
-        if not known.is_delisted:
-            steps = f"it has tick {known.tick} and lot {known.lot}"
-            return c.OK if has_same_steps else book.explain(c.PAIR_EXISTS, steps)
-        if not known.is_freed():
-            return book.explain(c.PAIR_IS_DELISTED, "it has traded, so its name cannot be used again")
-        if unless_delisted:
-            return c.PAIR_IS_DELISTED
-        pair.revision = known.revision if has_same_steps else known.revision + 1
+    if known is not None and not known.is_delisted:
+        if known.tick == pair.tick and known.lot == pair.lot:
+            return c.OK
+        return book.explain(
+            c.PAIR_EXISTS, f"it has tick {known.tick} and lot {known.lot}; to change them, delist it first"
+        )
+    if known is not None and pair.revision <= known.revision:
+        return book.explain(c.PAIR_IS_DELISTED, f"to list it again, its revision must be above {known.revision}")
     if len(book.pairs_by_index) >= c.MAX_PAIRS:
         return c.TOO_MANY_PAIRS
     problem = collision(pair.name, [other.name for other in book.pairs.values() if not other.is_freed()])
@@ -177,7 +176,7 @@ def _add_pair(book: Book, pair: Pair, unless_delisted: bool) -> i64:
         return book.explain(c.NAME_COLLIDES, problem)
     reason: i64 = connect_assets(book, pair) if book.has_accounts else c.OK
     if reason == c.OK:
-        pair.last_trade_id = book.trade_floor
+        pair.last_trade_id = book.trade_floor if known is None else known.last_trade_id
         book.add_pair(pair)
     return reason
 
@@ -212,7 +211,19 @@ def _set_limits(book: Book, pair: Pair, command: CommandReader, first: i64) -> i
 
 
 def _controls_in_event(pair: Pair) -> list[Any]:
+    """Return the last fields of an event about a pair: its controls and its revision, unless they are all 0."""
+    if pair.revision != 0:
+        return [*pair.controls(), pair.revision]
     return pair.controls() if any(pair.controls()) else []
+
+
+def is_outdated(book: Book, pair: Pair, command: CommandReader, position: i64) -> bool:
+    """Return whether a command counts in the ticks and lots of another revision, and explain the rejection if so."""
+    if command.field_or(position, 0) == pair.revision:
+        return False
+    steps = f"tick {pair.tick} and lot {pair.lot}"
+    book.batch.message = f"the pair now has {steps}; commands must name revision {pair.revision}"
+    return True
 
 
 def _known_pair(book: Book, name: str | None) -> Pair | None:
@@ -220,13 +231,15 @@ def _known_pair(book: Book, name: str | None) -> Pair | None:
 
 
 def _change_pair(book: Book, command: CommandReader) -> i64:
-    if not command.ends_between(at.PAIR, at.CHANGE_PAIR_LIMITS + at.LIMITS_PREVENT_SELF_TRADE):
+    if not command.ends_between(at.PAIR, at.CHANGE_PAIR_REVISION):
         return c.MALFORMED
     pair = _known_pair(book, command.text(at.PAIR))
     if pair is None:
         return c.UNKNOWN_PAIR
     if pair.is_delisted:
         return c.PAIR_IS_DELISTED
+    if is_outdated(book, pair, command, at.CHANGE_PAIR_REVISION):
+        return c.WRONG_REVISION
     reason = _set_limits(book, pair, command, at.CHANGE_PAIR_LIMITS)
     if reason == c.OK:
         limits = (pair.max_quantity, pair.min_price, pair.max_price)

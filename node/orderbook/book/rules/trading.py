@@ -15,7 +15,7 @@ from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.names import is_pair_name
 from orderbook.book.rules.accounts import assign_fee_rates, update_hold
-from orderbook.book.rules.administration import administer
+from orderbook.book.rules.administration import administer, is_outdated
 from orderbook.book.rules.cancels import cancel_order, cancel_quantity, expire_due, unless_overdue
 from orderbook.book.rules.deliveries import post_delivery, post_rest, run_mailbox_command
 from orderbook.book.rules.execution import accept, continue_busy_pairs, execute, start_stops
@@ -27,7 +27,6 @@ from orderbook.book.rules.rates import count_matches, count_towards_rate, count_
 from orderbook.book.state.book import Book
 from orderbook.book.state.command_reader import ABSENT, IS_COMPILED, NO, YES, CommandReader, Name
 from orderbook.book.state.orders import LiveOrder
-from orderbook.book.state.pairs import Pair
 from orderbook.book.state.pending_cancels import EVERY_PAIR
 
 _PREFETCHED: Final = 100  # commands whose orders are loaded together
@@ -224,7 +223,7 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
     if pair is None:
         return c.UNKNOWN_PAIR
     has_revision = pair.revision != 0 or command.length > at.PLACE_REVISION
-    if has_revision and _is_outdated(book, pair, command, at.PLACE_REVISION):
+    if has_revision and is_outdated(book, pair, command, at.PLACE_REVISION):
         return c.WRONG_REVISION
     code = command.field(at.PLACE_SIDE)
     if code != c.BID and code != c.ASK:
@@ -239,14 +238,6 @@ def place(book: Book, command: CommandReader, last_required: i64, last: i64) -> 
     if reason != c.OK:
         order.side.rejected += 1
     return reason
-
-
-def _is_outdated(book: Book, pair: Pair, command: CommandReader, position: i64) -> bool:
-    if command.field_or(position, 0) == pair.revision:
-        return False
-    steps = f"tick {pair.tick} and lot {pair.lot}"
-    book.batch.message = f"the pair now has {steps}; orders must name revision {pair.revision}"
-    return True
 
 
 def _place_one(book: Book, order: LiveOrder) -> i64:
@@ -294,7 +285,7 @@ def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
 def cancel(book: Book, command: CommandReader) -> i64:
     """Cancel an order or a part of it. A partial cancel reduces the total and keeps the priority."""
     unless_filled = command.field_or(at.CANCEL_UNLESS_FILLED, NO)
-    if not command.ends_between(at.ID, at.CANCEL_UNLESS_FILLED) or unless_filled not in (NO, YES):
+    if not command.ends_between(at.ID, at.CANCEL_REVISION) or unless_filled not in (NO, YES):
         return c.MALFORMED
     name = command.name(at.CANCEL_TRADER)
     reason = _may_trade(book, name, command.field(at.CANCEL_TRADER))
@@ -308,6 +299,8 @@ def cancel(book: Book, command: CommandReader) -> i64:
     order = _named_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER
+    if command.field(at.CANCEL_QUANTITY) != ABSENT and is_outdated(book, order.side.pair, command, at.CANCEL_REVISION):
+        return c.WRONG_REVISION
     if unless_filled == YES and order.filled() > 0:
         return c.HAS_FILLS
     if quantity >= order.unfilled() or order.funds():
@@ -349,8 +342,6 @@ def _known_order(book: Book, command: CommandReader, name: Name | None) -> LiveO
             return None
         book.batch.search_steps_left -= trader.finished
         order = find_kept(book, [trader], number)
-    if order is None or order.side.pair.revision != book.pairs[order.side.pair.name].revision:
-        return None
     return order
 
 
@@ -394,7 +385,7 @@ def amend(book: Book, command: CommandReader) -> i64:
         return c.UNKNOWN_ORDER
     price = command.field_or(at.AMEND_PRICE, order.limit_price())
     quantity = command.field_or(at.AMEND_QUANTITY, order.quantity)
-    if command.length > at.AMEND_CLIENT_ORDER_ID:
+    if command.length > at.AMEND_CLIENT_ORDER_ID or order.side.pair.revision != 0:
         reason = _check_names(book, order, command)
     reason = reason or check_amend(book, order, price, quantity, only_reduce == YES)
     if reason == c.OK:
@@ -406,14 +397,13 @@ def amend(book: Book, command: CommandReader) -> i64:
 
 
 def _check_names(book: Book, order: LiveOrder, command: CommandReader) -> i64:
-    """Check the side, the pair and the new client order id of an amend."""
+    """Check the side, the pair, the revision and the new client order id of an amend."""
     if command.field_or(at.AMEND_SIDE, order.side.code) != order.side.code:
         return book.explain(c.UNKNOWN_ORDER, "it is on the other side")
-    if command.field(at.AMEND_PAIR) != ABSENT:
-        if command.text(at.AMEND_PAIR) != order.side.pair.name:
-            return book.explain(c.UNKNOWN_ORDER, f"it belongs to {order.side.pair.name}")
-        if _is_outdated(book, order.side.pair, command, at.AMEND_REVISION):
-            return c.WRONG_REVISION
+    if command.field(at.AMEND_PAIR) != ABSENT and command.text(at.AMEND_PAIR) != order.side.pair.name:
+        return book.explain(c.UNKNOWN_ORDER, f"it belongs to {order.side.pair.name}")
+    if is_outdated(book, order.side.pair, command, at.AMEND_REVISION):
+        return c.WRONG_REVISION
     if command.field(at.AMEND_CLIENT_ORDER_ID) == ABSENT:
         return c.OK
     return check_new_id(book, order, command.text(at.AMEND_CLIENT_ORDER_ID) or "")

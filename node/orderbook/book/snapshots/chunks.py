@@ -79,7 +79,7 @@ def dump(book: Book) -> Iterator[bytes]:
     assets = [(asset.name, asset.decimals, asset.supply) for asset in book.ledger.assets.values()]
     yield from _chunks("a", [], assets, _SHORT_ROWS_PER_CHUNK)
     yield from _chunks("p", [], [_pair_row(pair) for pair in book.pairs_by_index], _PAIRS_PER_CHUNK)
-    for pair in book.pairs.values():
+    for pair in book.pairs_by_index:
         yield from _chunks("f", [pair.index], pair.fills.oldest_first(), _FILLS_PER_CHUNK)
     yield from _chunks("u", [], [_busy_row(book, pair) for pair in book.busy.values()], _SHORT_ROWS_PER_CHUNK)
     for pair in book.busy.values():
@@ -116,7 +116,7 @@ def load(book: Book, chunks: Iterable[bytes]) -> Iterator[None]:
         raise ValueError("the snapshot of the book is incomplete")
     if loader.arrival > book.arrivals:
         raise _contradiction(f"an order has arrival number {loader.arrival}, of {book.arrivals} that were given")
-    for pair in book.pairs.values():
+    for pair in book.pairs_by_index:
         _check_pair(pair)
 
 
@@ -283,7 +283,7 @@ def _pair_row(pair: Pair) -> tuple[Any, ...]:
 
 def _load_pair(book: Book, row: Any) -> Pair:
     name, tick, lot, capacity, max_quantity, min_price, max_price, is_halted, centre, exhausted, *trading = row
-    if name in book.pairs and not book.pairs[name].is_freed():
+    if name in book.pairs and not book.pairs[name].is_delisted:
         raise _contradiction(f"it contains pair {name} twice")
     pair = Pair(name, len(book.pairs_by_index), tick, lot, capacity)
     pair.max_quantity = max_quantity

@@ -78,7 +78,7 @@ class Book:
     def __init__(self) -> None:
         # Pairs and orders
         self.pairs: Final[dict[str, Pair]] = {}
-        self.pairs_by_index: Final[list[Pair]] = []  # also the replaced pairs, because kept orders refer to them
+        self.pairs_by_index: Final[list[Pair]] = []  # also the replaced pairs, for their kept orders and fills
         self.orders: Final = OrderIndex()
         self.sessions: dict[i64, Session] = {}
         # (expiry, arrival, order). A heap would keep removed orders, and dropping many of them at once is slow.
@@ -191,8 +191,9 @@ class Book:
         return pair
 
     def add_pair(self, pair: Pair) -> None:
-        """Add a pair. It may replace a freed one of its name."""
-        self.pairs.pop(pair.name, None)
+        """Add a pair. It may replace a delisted one of its name."""
+        previous = self.pairs.pop(pair.name, None)
+        pair.previous, pair.has_earlier_fills = previous, previous is not None and previous.has_traded()
         self.pairs[pair.name] = pair
         self.pairs_by_index.append(pair)
 

@@ -66,7 +66,7 @@ class EventWriter:
     def write(self, kind: i64, *fields: int | str) -> None:
         """Write any event. ``fields`` are those after the offset."""
         start: i64 = len(self._out)
-        self._begin(kind, 2 + len(fields))
+        self._begin(kind, 2 + len(fields), 0)
         for field in fields:
             if isinstance(field, str):
                 self._out.write(pack_text(field))
@@ -78,9 +78,10 @@ class EventWriter:
             self._copy("", 0, start)
 
     def accepted(self, order: LiveOrder) -> None:
-        """Write ``accepted``. Its last three fields are omitted if all of them have their defaults."""
-        with_terms = order.expiry != c.NEVER or order.post_only or order.self_trade != c.ALLOW
-        self._begin(c.ACCEPTED, 14 if with_terms else 11)
+        """Write ``accepted``. Its last four fields are omitted if all of them have their defaults."""
+        revision = order.side.pair.revision
+        with_terms = order.expiry != c.NEVER or order.post_only or order.self_trade != c.ALLOW or revision != 0
+        self._begin(c.ACCEPTED, 14 if with_terms else 11, revision)
         self._order(order)
         shown = order.shown()
         self._integer(shown)
@@ -89,9 +90,10 @@ class EventWriter:
         self._two_bytes(i64(order.kind), i64(order.time_in_force))
         if with_terms:
             self._terms(order)
+            self._revision(order)
 
     def amended(self, order: LiveOrder, old_price: i64, old_quantity: i64, old_open: i64, kept_place: bool) -> None:
-        self._begin(c.AMENDED, 14)
+        self._begin(c.AMENDED, 14, order.side.pair.revision)
         self._order(order)
         self._integer(order.shown_total())
         self._integer(order.shown())
@@ -101,6 +103,7 @@ class EventWriter:
         self._integer(old_quantity)
         self._integer(old_open)
         self._boolean(kept_place)
+        self._revision(order)
 
     def reduce_resting(self, resting: i64) -> None:
         """Correct ``resting`` in the last ``accepted`` or ``amended`` event, after its order was matched.
@@ -114,7 +117,7 @@ class EventWriter:
             resting >>= 8
 
     def fill(self, trade: Trade, bid: LiveOrder, ask: LiveOrder) -> None:
-        self._begin(c.FILL, 14)
+        self._begin(c.FILL, 14, bid.side.pair.revision)
         self._wide_integer(bid.number)
         self._wide_integer(ask.number)
         self._out.write(bid.side.pair.packed_name)
@@ -127,28 +130,32 @@ class EventWriter:
         self._out.write(bid.trader.packed_name)
         self._out.write(ask.trader.packed_name)
         self._wide_integer(trade.number)
+        self._revision(bid)
 
     def cancelled(self, order: LiveOrder, quantity: i64, open: i64, reason: i64) -> None:
-        self._begin(c.CANCELLED, 10)
+        self._begin(c.CANCELLED, 10, order.side.pair.revision)
         self._order(order)
         self._integer(quantity)
         self._integer(open)
         self._out.write(order.trader.packed_name)
         self._code(reason)
+        self._revision(order)
 
     def expired(self, order: LiveOrder) -> None:
-        self._begin(c.EXPIRED, 8)
+        self._begin(c.EXPIRED, 8, order.side.pair.revision)
         self._order(order)
         self._integer(order.shown())
         self._out.write(order.trader.packed_name)
+        self._revision(order)
 
     def continued(self, order: LiveOrder, resting: i64) -> None:
-        self._begin(c.CONTINUED, 10)
+        self._begin(c.CONTINUED, 10, order.side.pair.revision)
         self._order(order)
         self._integer(max(order.shown_total(), resting))  # a part can exceed ``display``; see ``matching``
         self._integer(max(order.shown(), resting))
         self._integer(resting)
         self._out.write(order.trader.packed_name)
+        self._revision(order)
 
     def report(self, order: LiveOrder, execution: i64) -> None:
         """Write an execution report without a fill, if the order has reports."""
@@ -192,7 +199,7 @@ class EventWriter:
         self.copies.append((trader, execution, self.count - 1, event.getvalue()))
 
     def _report_state(self, order: LiveOrder, details: Details, execution: i64) -> None:
-        self._begin(c.REPORT, _REPORT_FIELDS)
+        self._begin(c.REPORT, _REPORT_FIELDS, order.side.pair.revision)
         self._order(order)
         quantity, open = order.reported()
         self._integer(quantity)
@@ -210,9 +217,13 @@ class EventWriter:
 
     def _report_terms(self, order: LiveOrder, details: Details) -> None:
         self._terms(order)
-        if not details.has_terms():
+        if details.has_terms():
+            self._details(details)
+        else:
             self._out.write(_NO_DETAILS)
-            return
+        self._revision(order)
+
+    def _details(self, details: Details) -> None:
         self._integer(details.display)
         self._integer(details.funds)
         self._integer(details.worst_price)
@@ -233,7 +244,14 @@ class EventWriter:
         self._boolean(order.post_only)
         self._out.append(order.self_trade)
 
-    def _begin(self, kind: i64, length: i64) -> None:
+    def _revision(self, order: LiveOrder) -> None:
+        if order.side.pair.revision != 0:
+            self._integer(order.side.pair.revision)
+
+    def _begin(self, kind: i64, length: i64, revision: i64) -> None:
+        """Start an event of ``length`` fields. Unless ``revision`` is 0, ``_revision`` must add one more."""
+        if revision != 0:
+            length += 1
         self.count += 1
         if self.offset == NO_COMMAND:
             self.unrequested += 1

@@ -121,8 +121,8 @@ class BookSide:
 class Pair:
     """A pair of assets with its limits, both sides of its book, and its newest fills.
 
-    ``tick`` and ``lot`` are the units of price and quantity, as decimals. They never change. A name that is free
-    again gets a new object, with the next ``revision`` if they differ.
+    ``tick`` and ``lot`` are the units of price and quantity, as decimals. They never change. A pair that is listed
+    again gets a new object with a greater ``revision``, which links to the ``previous`` one.
     """
 
     __slots__ = (
@@ -132,6 +132,7 @@ class Pair:
         "collar_bps",
         "fee_rates",
         "fills",
+        "has_earlier_fills",
         "index",
         "is_delisted",
         "is_halted",
@@ -147,6 +148,7 @@ class Pair:
         "name",
         "packed_name",
         "prevent_self_trade",
+        "previous",
         "quote_units",
         "reference_price",
         "revision",
@@ -170,6 +172,8 @@ class Pair:
         self.is_halted = False
         self.is_delisted = False  # then it is halted too
         self.revision: i64 = 0
+        self.previous: Pair | None = None
+        self.has_earlier_fills = False  # in a previous revision
         self.prevent_self_trade = False
         self.max_value: i64 = 0  # 0 means none, here and in the next six
         self.min_value: i64 = 0
@@ -188,9 +192,22 @@ class Pair:
         self.traded = 0  # total quantity of all fills; for metrics
         self.triggered: i64 = 0  # stops that started; for metrics
 
+    def has_traded(self) -> bool:
+        """Return whether this revision or an earlier one has a fill."""
+        return self.has_earlier_fills or self.fills.count != 0
+
     def is_freed(self) -> bool:
-        """Return whether the name can be defined again."""
-        return self.is_delisted and self.fills.count == 0
+        """Return whether other pairs may have a name that collides with this one."""
+        return self.is_delisted and not self.has_traded()
+
+    def revisions(self) -> list[Pair]:
+        """Return all definitions of this name through this one, oldest first."""
+        found: list[Pair] = []
+        pair: Pair | None = self
+        while pair is not None:
+            found.append(pair)
+            pair = pair.previous
+        return found[::-1]
 
     def value_of(self, price: i64, quantity: i64) -> i64:
         """Return a value in quote units; see ``product``."""

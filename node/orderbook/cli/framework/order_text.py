@@ -114,7 +114,7 @@ def _terms(order: AnyOrder, pairs: Pairs) -> list[str]:
         order.display and f"displays {order.display:f}",
         order.trigger_price
         and f"{'take profit' if order.take_profit and not is_trailing else 'stop'} {order.trigger_price:f}",
-        order.trailing_ticks and f"trailing by {pairs[order.pair].tick.times(order.trailing_ticks):f}",
+        order.trailing_ticks and f"trailing by {pairs[order.pair].at(order.revision).tick.text(order.trailing_ticks)}",
         order.trailing_bps and f"trailing by {order.trailing_bps} bps",
         order.activation_price and f"activation price {order.activation_price:f}",
         order.linked_order_id and f"linked to {order.linked_order_id}",

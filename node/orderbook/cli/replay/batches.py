@@ -68,7 +68,7 @@ def divide(lines: Iterable[Line], pairs: Iterable[PairSpec] | None, limits: Batc
 
 
 def _definition(pair: PairSpec) -> tuple[Any, ...]:
-    return DefinePair(replace(pair, unless_delisted=True)).encoded()
+    return DefinePair(replace(pair, revision=pair.revision or 0)).encoded()
 
 
 class _Divider:

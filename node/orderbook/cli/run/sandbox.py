@@ -115,7 +115,8 @@ async def _store_past(file: Path) -> None:
 def _past(end_ms: int) -> Iterator[tuple[str, list[tuple[int, Candle]]]]:
     for pair, texts in PAIRS.items():
         tick, lot, price = map(Decimal, texts)
-        yield pair, simulated_day(pair, int(price / tick), int(TYPICAL_VALUE / price / lot), end_ms)
+        day = simulated_day(pair, int(price / tick), int(TYPICAL_VALUE / price / lot), end_ms)
+        yield pair, [(start_ms, candle._replace(tick=f"{tick:f}", lot=f"{lot:f}")) for start_ms, candle in day]
 
 
 async def _open(

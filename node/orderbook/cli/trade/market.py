@@ -87,6 +87,8 @@ def fills(
         answer = answer or await client.request("GET", "/v1/fills", query)
         names = {fill["pair"] for fill in answer["fills"]}
         pairs = {name: await client.pair(name, consistency="weak") for name in names}
+        if any(fill.get("revision", 0) > pairs[fill["pair"]].revision for fill in answer["fills"]):  # this node lags
+            pairs = await client.pairs(delisted=True)
         return answer | {"fills": [_in_decimals(fill, pairs[fill["pair"]]) for fill in answer["fills"]]}
 
     document = run(node, job, timeout=timeout, as_json=as_json)
@@ -114,7 +116,8 @@ def trades(**options: Any) -> None:
 
 
 def _in_decimals(fill: Document, pair: Pair) -> Document:
-    numbers = {"price": pair.tick.times(fill["price"]), "quantity": pair.lot.times(fill["quantity"])}
+    steps = pair.at(fill.get("revision", 0))
+    numbers = {"price": steps.tick.times(fill["price"]), "quantity": steps.lot.times(fill["quantity"])}
     return {name: fill[name] for name in _FILL_FIELDS} | numbers
 
 
@@ -200,7 +203,7 @@ def pairs(
     (5000 or "5000 USDC"), maker_fee, taker_fee and collar as percentages (0.1%), and prevent_self_trade as true or
     false. The value none removes a limit. reference_price moves the centre of the collar until the next trade.
 
-    Tick and lot can't be changed. A pair that never traded can be delisted and defined again.
+    To change the tick or the lot of a pair, delist it and define it again. Its past keeps its values.
 
     Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 unavailable, 4 outcome unknown.
 

@@ -56,7 +56,7 @@ def watch(
     async def job(client: AsyncClient) -> None:
         found = await client.pair(pair, consistency="weak")
         await client.status()  # finds the other nodes of a local group
-        watcher = Watcher(client, MarketView(pair, found.tick, found.lot, depth), timeout)
+        watcher = Watcher(client, MarketView(found, depth), timeout)
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await watcher.run(as_json=as_json)
@@ -113,9 +113,14 @@ class Watcher:
                 item = await anext(feed)
             except FeedBroken as error:
                 item = error
+            await self._read_new_steps(item)
             self._market.update(item, self._now_ms())
             self._on_item(item)
             self._changed.set()
+
+    async def _read_new_steps(self, item: Item) -> None:
+        if self._market.lacks_steps(item):
+            self._market.listed = await self._client.pair(self._market.pair)
 
     async def _follow_connections(self) -> None:
         """Report when no node serves the feeds for a second, and when one does again. Raises Unavailable."""
@@ -152,6 +157,8 @@ class Watcher:
         await self._feeds[1].when().subscribed()
         try:
             fills = await self._client.query(Fills(self._market.pair))
+            for fill in fills[-1:]:
+                await self._read_new_steps(fill)
         except GroupError as error:
             self._market.note(f"earlier trades are not available: {printable(str(error))}", self._now_ms())
         else:
@@ -188,8 +195,9 @@ class JsonLines:
     def _document(self, item: Item) -> dict[str, Any]:
         market = self._market
         if isinstance(item, Fill):
-            quantities = {name: market.quantity(getattr(item, name)) for name in ("quantity", "bid_open", "ask_open")}
-            own = {"price": market.price(item.price), **quantities}
+            names = "quantity", "bid_open", "ask_open"
+            own = {name: market.quantity(getattr(item, name), item.revision) for name in names}
+            own["price"] = market.price(item.price, item.revision)
             public = {name: value for name, value in asdict(item).items() if not name.endswith("_trader")}
             return {"fill": public | own}
         if isinstance(item, FeedBroken):
@@ -213,7 +221,7 @@ class PlainLines:
         market = self._market
         if isinstance(item, Fill):
             action = "buys" if item.taker_side == Side.BID else "sells"
-            amount = f"{market.quantity(item.quantity)} at {market.price(item.price)}"
+            amount = f"{market.quantity(item.quantity, item.revision)} at {market.price(item.price, item.revision)}"
             typer.echo(f"{time_of(item.time_ms)} trade: taker {action} {amount}")
         elif isinstance(item, FeedBroken):
             typer.echo(f"interrupted: {item}")

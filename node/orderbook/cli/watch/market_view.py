@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import NamedTuple, Self
 
 from orderbook.book import Fill, Side
-from orderbook.client.pairs import Step
+from orderbook.client.pairs import Pair, PairSteps
 from orderbook.protocol.market_data import BookDelta, BookSnapshot, Depth, FeedBroken
 
 MAX_TRADES = 1000
@@ -36,19 +36,19 @@ class Trade(NamedTuple):
     price: int
     quantity: int
     taker: Side
+    revision: int
 
     @classmethod
     def of(cls, fill: Fill[int]) -> Self:
-        return cls(fill.sequence, fill.time_ms, fill.price, fill.quantity, fill.taker_side)
+        return cls(fill.sequence, fill.time_ms, fill.price, fill.quantity, fill.taker_side, fill.revision)
 
 
 class MarketView:
     """The state of a pair. ``depth`` is the number of levels per side that ``levels`` returns."""
 
-    def __init__(self, pair: str, tick: Step, lot: Step, depth: int) -> None:
-        self.pair = pair
-        self._tick = tick
-        self._lot = lot
+    def __init__(self, listed: Pair, depth: int) -> None:
+        self.pair = listed.name
+        self.listed = listed  # must have the revisions of all items
         self.depth = depth
         self.trades: deque[Trade] = deque(maxlen=MAX_TRADES)  # newest first
         self.disconnected_since_ms: int | None = 0  # None while the feeds are connected
@@ -57,11 +57,20 @@ class MarketView:
         self._moved: dict[tuple[Side, int], tuple[int, int]] = {}  # (side, price) -> (1 or -1, time)
         self._snapshots = 0
 
-    def price(self, ticks: int) -> str:
-        return f"{self._tick.times(ticks):f}"
+    def price(self, ticks: int, revision: int | None = None) -> str:
+        """Write a price in the tick of a revision, by default in that of the book."""
+        return self._steps(revision).tick.text(ticks)
 
-    def quantity(self, lots: int) -> str:
-        return f"{self._lot.times(lots):f}"
+    def quantity(self, lots: int, revision: int | None = None) -> str:
+        return self._steps(revision).lot.text(lots)
+
+    def _steps(self, revision: int | None) -> PairSteps:
+        return self.listed.at(self._book.revision(self.pair) if revision is None else revision)
+
+    def lacks_steps(self, item: Item) -> bool:
+        """Return whether the pair was listed again after ``listed`` was read."""
+        revision = item.revisions.get(self.pair, 0) if isinstance(item, BookDelta) else getattr(item, "revision", 0)
+        return revision > self.listed.revision
 
     def update(self, item: Item, now_ms: int) -> None:
         """Apply an item of a feed. A trade that is already known is ignored."""
@@ -118,7 +127,7 @@ class MarketView:
         """Return 1 or -1 if the last price is higher or lower than the one before, else 0."""
         if len(self.trades) < 2:
             return 0
-        last, before = self.trades[0].price, self.trades[1].price
+        last, before = (self._steps(one.revision).tick.times(one.price) for one in (self.trades[0], self.trades[1]))
         return (last > before) - (last < before)
 
     def levels(self, side: Side, now_ms: int) -> list[Level]:

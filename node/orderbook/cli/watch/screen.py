@@ -101,7 +101,8 @@ class MarketScreen:
         header.append(market.pair, style="bold")
         if market.last is not None:
             sign, style = MOVED[market.last_move]
-            header.append("   last ").append(f"{market.price(market.last.price)}{sign}", style=style or "bold")
+            last = market.price(market.last.price, market.last.revision)
+            header.append("   last ").append(f"{last}{sign}", style=style or "bold")
         if market.spread is not None:
             header.append("   spread ").append(market.price(market.spread), style="bold")
         return header
@@ -159,7 +160,10 @@ class MarketScreen:
         table = _table("trades", "price", "quantity", "taker")
         for trade in list(self._market.trades)[: max(0, rows - 1)]:
             time = time_of(trade.time_ms)
-            numbers = self._market.price(trade.price), self._market.quantity(trade.quantity)
+            numbers = (
+                self._market.price(trade.price, trade.revision),
+                self._market.quantity(trade.quantity, trade.revision),
+            )
             cells = [time[:8] if short else time, *numbers]
             taker = Text("buys" if trade.taker == Side.BID else "sells", style=SIDE_COLOURS[trade.taker])
             table.add_row(*(Text(cell) for cell in cells), taker)

@@ -313,15 +313,16 @@ class Feed(Generic[T]):
                 self._put(item, (index, ordinal + 1))
         self._advance((index, rows[-1][0] + 1) if more else (index + 1, 0))
 
-    def _on_book(self, _address: str, pair: str, bids: list[Any], asks: list[Any], *_later: Any) -> None:
-        self._put(BookSnapshot(self._subscribed_at, pair, levels_from_wire(bids), levels_from_wire(asks)), None)
+    def _on_book(self, _address: str, pair: str, bids: list[Any], asks: list[Any], revision: int, *_later: Any) -> None:
+        levels = levels_from_wire(bids), levels_from_wire(asks)
+        self._put(BookSnapshot(self._subscribed_at, pair, *levels, revision), None)
 
-    def _on_levels(self, _address: str, index: int, time_ms: int, rows: list[Any], *_later: Any) -> None:
+    def _on_levels(
+        self, _address: str, index: int, time_ms: int, rows: list[Any], revisions: dict[str, int], *_later: Any
+    ) -> None:
         if self._is_new((index, 0)):
-            delta = BookDelta(
-                (index, 0), time_ms, [LevelChange(pair, Side.of(side), *rest) for pair, side, *rest in rows]
-            )
-            self._put(delta, (index + 1, 0))
+            changes = [LevelChange(pair, Side.of(side), *rest) for pair, side, *rest in rows]
+            self._put(BookDelta((index, 0), time_ms, changes, revisions), (index + 1, 0))
             self._advance((index + 1, 0))
 
     def _on_mark(self, _address: str, index: int, *_later: Any) -> None:

@@ -33,7 +33,7 @@ class SnapshotDraft:
         books = query(PackedLevels(view.pair))
         self._text = view.text
         self._steps = _encode_books(books, view.text)
-        self.levels = sum(len(bids) + len(asks) for _, bids, asks in books) // PACKED_LEVEL.size
+        self.levels = sum(len(bids) + len(asks) for _, bids, asks, _ in books) // PACKED_LEVEL.size
         self.needs = needs
         self.packet: Packet | None = None
 
@@ -44,12 +44,12 @@ class SnapshotDraft:
             self.packet = Packet(done.value, self.needs, self._text)
 
 
-def _encode_books(books: list[tuple[str, bytes, bytes]], text: bool) -> Generator[None, None, list[bytes]]:
+def _encode_books(books: list[tuple[str, bytes, bytes, int]], text: bool) -> Generator[None, None, list[bytes]]:
     frames = []
-    for pair, packed_bids, packed_asks in books:
+    for pair, packed_bids, packed_asks, revision in books:
         bids = yield from _encode_side(packed_bids, text)
         asks = yield from _encode_side(packed_asks, text)
-        frames.append(encode_feed_frame(FeedFrameKind.BOOK, pair, bids, asks, text=text))
+        frames.append(encode_feed_frame(FeedFrameKind.BOOK, pair, bids, asks, revision, text=text))
     return frames
 
 
@@ -73,6 +73,7 @@ class ChangesDraft:
         self._view = view
         self._last = last
         self._changes: Changes = {}
+        self._revisions: dict[str, int] = {}
         self._index = self._time_ms = 0  # of the last entry with events
         self.needs = (start[0], 0)
         self.packet: Packet | None = None
@@ -82,6 +83,7 @@ class ChangesDraft:
         for level, (quantity, orders) in excerpt.changes.items():
             if self._view.pair in (None, level[0]):
                 add_change(self._changes, level, quantity, orders)
+        self._revisions |= {pair: new for pair, new in excerpt.revisions.items() if self._view.pair in (None, pair)}
         if last := next((entry for entry in reversed(excerpt.entries) if entry.events), None):
             self._index, self._time_ms = last.log_index, last.time_ms
         self.needs = excerpt.end
@@ -89,8 +91,10 @@ class ChangesDraft:
             return  # a sum covers whole entries
         if self.needs[0] > self._last or len(self._changes) >= STEP_LEVELS:
             rows, text = [level + change for level, change in self._changes.items()], self._view.text
-            frame = encode_feed_frame(FeedFrameKind.LEVELS, self._index, self._time_ms, rows, text=text)
-            self.packet = Packet([frame] if rows else [], self.needs, text)
+            frame = encode_feed_frame(
+                FeedFrameKind.LEVELS, self._index, self._time_ms, rows, self._revisions, text=text
+            )
+            self.packet = Packet([frame] if rows or self._revisions else [], self.needs, text)
 
 
 class BookDrafts:

@@ -51,10 +51,12 @@ def _document(kind: FeedFrameKind, fields: tuple[Any, ...]) -> dict[str, Any]:
     if kind is FeedFrameKind.SUBSCRIBED:
         document |= {"incarnation": fields[0].hex(), "next": fields[1:3]}
     elif kind is FeedFrameKind.BOOK:
-        document |= {"pair": fields[0], "bids": fields[1], "asks": fields[2]}
+        document |= {"pair": fields[0], "bids": fields[1], "asks": fields[2], "revision": fields[3]}
     elif kind is FeedFrameKind.LEVELS:
-        index, time_ms, rows = fields[:3]
+        index, time_ms, rows, revisions = fields[:4]
         document |= {"index": index, "time_ms": time_ms, "next": [index + 1, 0]}
+        if revisions:
+            document["revisions"] = revisions
         document["changes"] = [
             {"pair": pair, "side": _SIDE_NAMES[side], "price": price, "quantity": quantity, "orders": orders}
             for pair, side, price, quantity, orders in rows

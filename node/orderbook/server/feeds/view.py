@@ -24,7 +24,7 @@ from typing import NamedTuple
 from msgspec import Raw
 
 from orderbook.book.messages.constants import FILL
-from orderbook.book.messages.levels import level_changes
+from orderbook.book.messages.levels import level_changes, new_revisions
 from orderbook.book.messages.raw_events import LAYOUTS, public, traders_of
 from orderbook.book.reads.visibility import private
 from orderbook.protocol.feed_frames import FeedKind
@@ -90,6 +90,11 @@ class Excerpt:
             for pair, side, price, quantity, orders in level_changes(event):
                 add_change(changes, (pair, side.code, price), quantity, orders)
         return changes
+
+    @cached_property
+    def revisions(self) -> dict[str, int]:
+        """The new revision of each pair that is listed again."""
+        return new_revisions(event for _, event in self._rows)
 
     def shared(self, view: ViewKey) -> ViewKey:
         """Return the view of an observer if it has the same frames here, and otherwise ``view``."""

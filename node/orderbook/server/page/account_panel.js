@@ -39,7 +39,7 @@ export class AccountPanel {
   /** `missing` says why there is no data; it is null if there is. */
   draw(account, market, missing, now) {
     const pair = byId("this-pair").checked ? market.pair.pair : null;
-    const shown = (row) => this.pairs.units.has(row.pair) && (pair === null || row.pair === pair);
+    const shown = (row) => this.pairs.unitsFor(row) !== undefined && (pair === null || row.pair === pair);
     const orders = account.orders.open.filter(shown);
     this.open.draw(account, pair, orders, now);
     write(byId("own-count"), missing ? "" : `${orders.length}${account.hasMoreOrders ? "+" : ""}`);
@@ -68,7 +68,7 @@ export class AccountPanel {
   }
 
   showFinished(row, order) {
-    const units = this.pairs.units.get(order.pair);
+    const units = this.pairs.unitsFor(order);
     const reason = order.status === "cancelled" ? CANCEL_REASONS[order.reason] : undefined;
     showOrder(row, order, units);
     writeCells(row, {
@@ -77,8 +77,8 @@ export class AccountPanel {
     });
   }
 
-  showFill(row, { pair, side, price, quantity, fee, time_ms: time, taker_side: taker }) {
-    const { tick, lot, base, quote } = this.pairs.units.get(pair);
+  showFill(row, { pair, revision, side, price, quantity, fee, time_ms: time, taker_side: taker }) {
+    const { tick, lot, base, quote } = this.pairs.unitsFor({ pair, revision });
     mark(row.node, "side", side);
     writeCells(row, {
       time: moment(time),
@@ -120,7 +120,7 @@ class OpenOrdersTable {
     Object.assign(this, { account, pair });
     for (const order of orders) {
       if (!this.rows.has(order.id)) this.rows.set(order.id, new Row(this.body, account, this.commands));
-      this.rows.get(order.id).show(order, this.pairs.units.get(order.pair));
+      this.rows.get(order.id).show(order, this.pairs.unitsFor(order));
     }
     const open = new Set(orders.map(({ id }) => id));
     for (const [id, row] of this.rows) if (!open.has(id)) row.close(account.orders.find(id), now);

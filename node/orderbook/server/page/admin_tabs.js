@@ -227,7 +227,7 @@ function shownOf({ is_new: _isNew, ...detail }) {
   return Object.entries(shown).filter(([, value]) => value !== "" && value !== null);
 }
 
-/** Prices stay in ticks, because a pair that never traded may have had another tick at that time. */
+/** Prices stay in ticks, because a pair that was listed again may have had another tick at that time. */
 function detailInWords(key, value, { asset, pair = "" }, pairs) {
   const of = { amount: asset, min_value: pair.split("/")[1], max_value: pair.split("/")[1] }[key];
   if (typeof value === "boolean") return value ? "yes" : "no";

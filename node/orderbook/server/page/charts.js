@@ -40,7 +40,7 @@ export class CandleChart {
       crosshair: { mode: CrosshairMode.Normal },
       timeScale: { barSpacing: 8, rightOffset: 4 },
     }));
-    const formatter = (ticks) => (ticks < 0 ? "" : (this.market?.tick.show(Math.round(ticks)) ?? ""));
+    const formatter = (ticks) => (ticks < 0 ? "" : (this.market?.common.tick.show(Math.round(ticks)) ?? ""));
     this.volumes = chart.addSeries(HistogramSeries, { priceScaleId: "", lastValueVisible: false, priceLineVisible: false });
     this.prices = chart.addSeries(CandlestickSeries, { borderVisible: false, priceFormat: { type: "custom", minMove: 1, formatter } });
     this.volumes.priceScale().applyOptions({ scaleMargins: { top: 0.84, bottom: 0 } });
@@ -110,11 +110,12 @@ export class CandleChart {
 
   drawLines(orders) {
     const before = this.lines;
+    const ticks = Number(this.market.tick.countOf(this.market.common.tick)); // of the chart in a tick of an order
     this.lines = new Map();
     for (const { id, side, open, price, trigger_price: trigger, status } of orders) {
       const waits = status === "waiting";
       const title = `${SIDES[side]}${waits ? " trigger" : ` ${this.market.lot.show(open)}`}`;
-      const line = { price: waits ? trigger : price, title, color: this.colours[side], lineStyle: this.dashed };
+      const line = { price: (waits ? trigger : price) * ticks, title, color: this.colours[side], lineStyle: this.dashed };
       const key = JSON.stringify([id, line]);
       if (line.price) this.lines.set(key, before.get(key) ?? this.prices.createPriceLine(line));
     }
@@ -122,7 +123,7 @@ export class CandleChart {
   }
 
   drawLegend() {
-    const { candles, tick, lot } = this.market;
+    const { candles, common: { tick, lot } } = this.market;
     const candle = candles.list[this.pointed] ?? candles.list.at(-1);
     const legend = byId("legend");
     legend.hidden = candle === undefined || candle.inGap === true;

@@ -46,7 +46,7 @@ export class Commands {
   }
 
   cancel(account, order) {
-    const about = describeOpen(order, this.pairs.units.get(order.pair));
+    const about = describeOpen(order, this.pairs.unitsFor(order));
     return this.sendAndNotify(account, ["DELETE", `/v1/orders/${order.id}`], { about, done: "cancelled", order });
   }
 
@@ -60,14 +60,14 @@ export class Commands {
 
   /** Give an order the price or total quantity in `change`. Return whether it was amended. */
   async amend(account, before, change) {
-    const { id, pair, side, price, quantity } = before;
+    const { id, pair, side, price, quantity, revision } = before;
     const order = { pair, side, type: "limit", price, quantity, ...change };
-    const units = this.pairs.units.get(pair);
+    const units = this.pairs.unitsFor(before);
     const about = describe(order, units);
     const own = selfTrade(before, change.price, account.orders.of(pair), units.pair);
     const why = change.price === undefined ? null : await this.checkPrice(order, own, units);
     if (why !== null && !(await this.question.ask(`${about}?`, why, "Send it", "Don't send"))) return false;
-    return this.sendAndNotify(account, ["PATCH", `/v1/orders/${id}`, change], { about, done: "amended", order });
+    return this.sendAndNotify(account, ["PATCH", `/v1/orders/${id}`, { ...change, ...(revision && { revision }) }], { about, done: "amended", order });
   }
 
   /** Return why the user must confirm a new price, or null. The pair need not be the one on the screen. */

@@ -40,6 +40,20 @@ export class Increment {
     return new Increment(decimal(this.unit * other.unit, this.places + other.places));
   }
 
+  /** Return the largest increment that divides this one and `other`. */
+  common(other) {
+    const places = Math.max(this.places, other.places);
+    let [first, second] = [this, other].map((one) => one.unit * 10n ** BigInt(places - one.places));
+    while (second > 0n) [first, second] = [second, first % second];
+    return new Increment(decimal(first, places));
+  }
+
+  /** Return how often this increment contains `other`, as a BigInt, or null if `other` does not divide it. */
+  countOf(other) {
+    const [own, others] = [this.unit * 10n ** BigInt(other.places), other.unit * 10n ** BigInt(this.places)];
+    return own % others === 0n ? own / others : null;
+  }
+
   /** Parse a decimal number that the user typed, and return whole units. `what` names the field in messages. Throws
    *  OffIncrement, also for ambiguous text: a comma before three digits may separate thousands. */
   parse(text, what) {
@@ -76,10 +90,32 @@ export class Increment {
   }
 }
 
-/** Return a pair from /v1/pairs with its increments and assets. */
+/** Return a pair from /v1/pairs with its increments and assets. A pair that was listed again can have had other increments.
+ *  `common` has a tick and a lot that count the trades of all its revisions exactly, for the tape, the chart and the ticker. */
 export function unitsOf(pair) {
   const [base, quote = ""] = pair.pair.split("/");
-  return { pair, base, quote, tick: new Increment(pair.tick), lot: new Increment(pair.lot) };
+  const common = (name) => [pair, ...(pair.earlier ?? [])].map((steps) => new Increment(steps[name])).reduce((all, one) => all.common(one));
+  return { pair, base, quote, tick: new Increment(pair.tick), lot: new Increment(pair.lot), common: { tick: common("tick"), lot: common("lot") } };
+}
+
+/** Return the units in which an order or a fill counts. `units` are the present ones of its pair, or undefined. The result is
+ *  undefined if the page has not read its revision yet. */
+export function unitsFor({ revision = 0 }, units) {
+  if (units === undefined || revision === (units.pair.revision ?? 0)) return units;
+  const steps = units.pair.earlier.find((earlier) => earlier.revision === revision);
+  return steps && unitsOf({ ...units.pair, ...steps });
+}
+
+/** Return a fill, a candle or the figures of a day in the `common` increments of `units`. The result is undefined if the page
+ *  has not read its revision yet. */
+export function inCommon(record, units) {
+  const own = record.tick ? { tick: new Increment(record.tick), lot: new Increment(record.lot) } : unitsFor(record, units);
+  const [ticks, lots] = ["tick", "lot"].map((name) => own?.[name].countOf(units.common[name]));
+  if (!ticks || !lots) return undefined;
+  if (ticks === 1n && lots === 1n) return record;
+  const prices = ["price", "open", "high", "low", "close"].filter((name) => name in record).map((name) => [name, record[name] * Number(ticks)]);
+  const value = "value" in record && { value: BigInt(record.value) * ticks * lots };
+  return { ...record, ...Object.fromEntries(prices), quantity: BigInt(record.quantity) * lots, ...value };
 }
 
 /** Return units of an asset with `decimals` as a decimal number, with thousands separators and without trailing zeros. */

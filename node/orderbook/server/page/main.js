@@ -132,7 +132,7 @@ class Page {
 
   drawBook(now) {
     const { book, tick, pair } = this.market;
-    const resting = this.account.orders.of(pair.pair).filter(({ status }) => status === "open");
+    const resting = this.account.orders.of(pair.pair).filter(({ status, revision }) => status === "open" && revision === pair.revision);
     if (this.bookTable.draw(this.market, resting, now)) this.redraw("Book");
     const bid = book.bids.best, ask = book.asks.best;
     const missing = bid === ask ? "No orders" : ask === undefined ? "No asks" : "No bids";
@@ -150,7 +150,7 @@ class Page {
     const showsDepth = byId("price-chart").hidden;
     byId("intervals").hidden = showsDepth;
     if (showsDepth) return this.depthChart.draw(this.market, this.none(book.known, "No orders"));
-    this.candleChart.draw(this.market, this.account.orders.of(pair.pair), this.noTrades);
+    this.candleChart.draw(this.market, this.account.orders.of(pair.pair).filter(({ revision }) => revision === pair.revision), this.noTrades);
     write(byId("candles-note"), candles.isStored || trades.since === null ? "" : `Complete ${since(trades.since)}`);
     const inFigures = this.pairs.statistics?.get(pair.pair)?.simulated;
     const note = `Pale candles are simulated${inFigures ? ", and count in the 24h figures" : ""}`;

@@ -1,7 +1,7 @@
 // Follows the public market data.
 
 import { Book } from "./book.js";
-import { amount, unitsOf } from "./decimals.js";
+import { amount, inCommon, unitsFor, unitsOf } from "./decimals.js";
 import { Feed } from "./feed.js";
 import { Poller } from "./pacing.js";
 import { Candles, DAY_MS, MOST_CANDLES, Trades } from "./trades.js";
@@ -46,19 +46,26 @@ export class Pairs {
     this.changed();
   }
 
+  /** Return the units in which an order or a fill counts, or undefined if they were not read yet. */
+  unitsFor(row) {
+    return unitsFor(row, this.units.get(row.pair));
+  }
+
   /** Return units of an asset in words: "1,250.5 USDC". */
   money(units, asset) {
     return `${amount(units, this.decimals[asset])} ${asset}`;
   }
 }
 
-/** The book, the trades and the candles of a pair. There is a new object for each pair and token. */
+/** The book, the trades and the candles of a pair. There is a new object for each pair, revision and token.
+ *  The book counts in `tick` and `lot`, and trades and candles in the `common` ones. */
 export class Market {
   /** `pair` is a pair from /v1/pairs. `interval` is that of the candles; null means a minute, or a second in a young
    *  market. `changed(what, fills)` is called with "book", "trades" or "live". */
   constructor(session, pair, interval, changed) {
     Object.assign(this, { session, interval, changed }, unitsOf(pair));
     this.book = new Book(pair.pair);
+    this.revision = pair.revision; // of the levels in `book`
     this.trades = new Trades();
     this.candles = new Candles(interval ?? "1m", null, []);
     this.older = "none"; // candles of the history before the first one: "none", "some" or "wanted"
@@ -84,27 +91,40 @@ export class Market {
     return Date.now() + (this.ahead ?? 0);
   }
 
+  /** Return the price of the latest trade in the present ticks, or null if this revision has none. */
+  get lastPrice() {
+    const fill = this.trades.fills.at(-1);
+    return fill && (fill.revision ?? 0) === this.pair.revision ? fill.price / Number(this.tick.countOf(this.common.tick)) : null;
+  }
+
+  /** Convert fills or candles. Those of a later revision are left out; the page replaces this market when it reads the pairs. */
+  inCommon(records) {
+    return records.flatMap((record) => inCommon(record, this) ?? []);
+  }
+
   async beginBook() {
     this.book.known = false;
     return null;
   }
 
   takeLevels(frame) {
-    this.book.apply(frame);
+    this.revision = frame.revision ?? frame.revisions?.[this.pair.pair] ?? this.revision;
+    if (this.revision === this.pair.revision) this.book.apply(frame);
+    else this.book = new Book(this.pair.pair); // its levels would be shown and picked in the wrong ticks
     if (frame.time_ms !== undefined) this.heard(frame.time_ms);
     this.changed("book");
   }
 
   async beginFills() {
     const answer = await this.session.get("/v1/fills", { consistency: "weak", limit: FILLS, pair: this.pair.pair });
-    this.trades.load(answer.fills, !answer.more && answer.fills.length < this.pair.fills_kept);
+    this.trades.load(this.inCommon(answer.fills), !answer.more && answer.fills.length < this.pair.fills_kept);
     this.useInterval(this.interval);
     this.changed("trades", answer.fills);
     return [answer.index + 1, 0];
   }
 
   takeFills(frame) {
-    for (const fill of frame.events) {
+    for (const fill of this.inCommon(frame.events)) {
       this.trades.add(fill);
       this.candles.add(fill);
     }
@@ -138,6 +158,7 @@ export class Market {
     const stored = await this.session.history("candles", { pair: this.pair.pair, interval: candles.interval, limit: CANDLES, ...range });
     if (candles !== this.candles) return;
     if (stored !== null) {
+      stored.candles = this.inCommon(stored.candles);
       if (candles.isStored) candles.prepend(stored.candles);
       else this.candles = new Candles(candles.interval, stored, this.trades.fills);
       this.older = stored.candles.length < CANDLES ? "none" : "some";
@@ -154,6 +175,7 @@ export const NO_MARKET = {
   book: new Book(""),
   trades: new Trades(),
   candles: new Candles("1m", null, []),
+  lastPrice: null,
   live: false,
   now: 0,
   close() {},

@@ -81,14 +81,14 @@ export class OrderForm {
 
   /** Enter the quantity or amount that uses a share of the free balance. A limit order without a price gets the best one. */
   useShare(percent) {
-    const { book, pair, tick, lot, trades } = this.market;
+    const { book, pair, tick, lot, lastPrice } = this.market;
     const { side, price } = this.inputs;
     const { best } = side.value === "bid" ? book.asks : book.bids;
     if (this.type === "limit" && price.value === "" && best) this.enter(price, tick.format(best));
     const { order, errors } = this.read();
     const units = ((freeOf(this.account, this.given) ?? 0n) * percent) / 100n;
     const sweeps = this.type === "market" && order.side === "bid" && best; // it pays more than the best price
-    const lots = sweeps ? estimate({ ...order, funds: String(units) }, book, pair, trades.last).filled : affordable(order, units, pair, best);
+    const lots = sweeps ? estimate({ ...order, funds: String(units) }, book, pair, lastPrice).filled : affordable(order, units, pair, best);
     if (this.type === "funds") {
       const value = order.side === "bid" ? units / BigInt(pair.quote_units) : lots * BigInt(best ?? 0);
       this.enter(this.inputs.funds, tick.times(lot).format(value));
@@ -152,14 +152,14 @@ export class OrderForm {
   /** Show the balance, the estimated effect of the order in the form, and the state of the order that was sent. */
   draw() {
     const { market, account, told } = this;
-    const { book, pair, trades } = market;
+    const { book, pair, lastPrice } = market;
     const { order, errors } = this.asking || this.read();
     const complete = Object.keys(errors).length === 0;
-    const seen = complete && market.live && !waits(order) ? estimate(order, book, pair, trades.last) : null;
+    const seen = complete && market.live && !waits(order) ? estimate(order, book, pair, lastPrice) : null;
     const texts = complete ? estimateInWords(order, seen, market) : {};
     for (const name of ["value", "price", "slippage", "left"]) write(byId(`estimate-${name}`), texts[name] ?? "–");
     const own = selfTrade(order, seen ? seen.worst : order.price, account.orders.of(pair.pair), pair);
-    this.warning = complete ? warning(order, seen, farFromMarket(order, seen?.worst, book, trades.last), own, market) : null;
+    this.warning = complete ? warning(order, seen, farFromMarket(order, seen?.worst, book, lastPrice), own, market) : null;
     if (this.asking) write(byId("question-why"), this.warning ?? "The market has changed, and the warning no longer applies.");
     const free = market === NO_MARKET ? null : freeOf(account, this.given);
     write(byId("entry-free"), free === null ? "–" : this.pairs.money(free, this.given));

@@ -17,7 +17,7 @@ export class Tape {
   }
 
   /** `none` is the text without trades. */
-  draw({ trades, tick, lot }, none) {
+  draw({ trades, common: { tick, lot } }, none) {
     write(byId("tape-note"), trades.fills.length > 0 ? "" : none);
     this.rows.draw(trades.fills.slice(-TAPE_ROWS).reverse().map((fill) => ({ fill, tick, lot })));
   }

@@ -1,12 +1,13 @@
 // Last prices and figures of 24 hours: of the chosen pair, and of all pairs in the search.
 
+import { inCommon, Increment } from "./decimals.js";
 import { byId, cells, element, mark, Rows, write } from "./elements.js";
 import { change, since, wayOf } from "./words.js";
 
 const ARROWS = { up: " ↑", down: " ↓", "": "" };
 const MOST_ROWS = 200;
 
-export function drawLastPrice({ trades, tick, pair, live }) {
+export function drawLastPrice({ trades, common: { tick }, pair, live }) {
   const price = trades.last === null ? null : tick.show(trades.last);
   write(byId("last"), price ?? "–");
   write(byId("middle-last"), price === null ? "" : price + ARROWS[trades.way]);
@@ -16,8 +17,9 @@ export function drawLastPrice({ trades, tick, pair, live }) {
 }
 
 /** `stored` are the history's figures of 24 hours. Without them, the labels say which time the known trades cover. */
-export function drawStatistics({ trades, tick, lot, base, quote, now }, stored) {
-  const day = trades.statistics(now, stored);
+export function drawStatistics(market, stored) {
+  const { trades, common: { tick, lot }, base, quote, now } = market;
+  const day = trades.statistics(now, stored && inCommon(stored, market));
   const last = trades.last ?? day.close;
   const figures = {
     Change: () => change(day.open, last),
@@ -78,7 +80,8 @@ function makeRow() {
   return row;
 }
 
-function showRow(row, { pair, tick, lot, day }) {
+function showRow(row, { pair, day, ...present }) {
+  const { tick, lot } = day ? { tick: new Increment(day.tick), lot: new Increment(day.lot) } : present;
   const last = day?.close ?? pair.last_price;
   row.link.href = `#${pair.pair}`;
   write(row.link, pair.halted ? `${pair.pair} (halted)` : pair.pair);

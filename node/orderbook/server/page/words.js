@@ -1,5 +1,6 @@
 // Sentences about orders, their outcomes, warnings and errors. `units` are a result of unitsOf, or a market.
 
+import { unitsFor } from "./decimals.js";
 import { moment } from "./elements.js";
 import { collarOf, waits } from "./new_order.js";
 import { ApiError, Unreachable } from "./session.js";
@@ -96,20 +97,21 @@ export function standing({ status, filled, open, reason, average_price: price },
 /** Return a sentence for each pair and side among rows of OwnFills. `pairs` maps names to units. */
 export function fillNews(rows, pairs) {
   const sums = new Map();
-  for (const { pair, side, price, quantity } of rows.filter((row) => pairs.has(row.pair))) {
-    const { lots = 0n, value = 0n } = sums.get(side + pair) ?? {};
-    sums.set(side + pair, { pair, side, lots: lots + BigInt(quantity), value: value + BigInt(price) * BigInt(quantity) });
+  for (const row of rows) {
+    const { pair, revision = 0, side, price, quantity } = row, key = `${side} ${pair} ${revision}`;
+    const { lots = 0n, value = 0n, units = unitsFor(row, pairs.get(pair)) } = sums.get(key) ?? {};
+    if (units) sums.set(key, { units, side, lots: lots + BigInt(quantity), value: value + BigInt(price) * BigInt(quantity) });
   }
-  return [...sums.values()].map(({ pair, side, lots, value }) => {
-    const { tick, lot, base, quote } = pairs.get(pair);
+  return [...sums.values()].map(({ units: { tick, lot, base, quote }, side, lots, value }) => {
     return `${side === "bid" ? "Bought" : "Sold"} ${lot.show(lots)} ${base} at ${tick.show(average(value, lots))} ${quote}.`;
   });
 }
 
 /** Return a sentence for each change from OwnOrders.load that is neither a fill nor a requested cancellation. */
 export function orderNews(changes, pairs) {
-  return changes.filter(([{ pair }]) => pairs.has(pair)).flatMap(([before, order]) => {
-    const units = pairs.get(order.pair);
+  return changes.flatMap(([before, order]) => {
+    const units = unitsFor(order, pairs.get(order.pair));
+    if (units === undefined) return [];
     if (order.status === "expired" || order.reason in CANCEL_REASONS) return [`${describe(before, units)}: ${standing(order, units)}.`];
     return before.status === "waiting" && order.status !== "cancelled" ? [`${describe(order, units)}: triggered.`] : [];
   });
@@ -167,7 +169,7 @@ const REASONS = {
   halted: "Trading is halted in all pairs.",
   pair_halted: "Trading in this pair is halted.",
   pair_delisted: "This pair is delisted.",
-  wrong_revision: "The price step or the quantity step of this pair has changed. Check the order, and send it again.",
+  wrong_revision: "This pair was listed again, perhaps with other steps of price and quantity. Check the order, and send it again.",
   pair_busy: "A large order is still being matched in this pair: try again in a moment.",
   would_cross: "A post-only order must not trade at once, and at this price it would.",
   would_not_fill: "A fill-or-kill order must be filled whole at once, and this one can't be.",

@@ -154,7 +154,7 @@ def test_a_rejection_by_the_book_keeps_its_details() -> None:
 
 
 def test_a_delisted_pair_keeps_its_symbol_only_if_it_has_traded() -> None:
-    delisted = [PAIR._replace(pair=name, delisted=True, last_price=last) for name, last in (("A/BC", 0), ("A/C", 5))]
+    delisted = [PAIR._replace(pair=name, delisted=True, has_traded=name == "A/C") for name in ("A/BC", "A/C")]
     symbols = Symbols([PAIR._replace(pair="AB/C"), *delisted], dict.fromkeys(("A", "AB", "BC", "C"), 8)).by_name
     assert [(each.pair, each.status) for each in symbols.values()] == [("AB/C", "TRADING"), ("A/C", "BREAK")]
 

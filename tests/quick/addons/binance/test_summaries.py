@@ -21,7 +21,7 @@ from support.gateway.symbols import SYMBOL, SYMBOLS
 
 def candle(start_ms: int, trades: int = 0, complete: bool = True) -> dict[str, Any]:
     period = {"start_ms": start_ms, "end_ms": start_ms + 999, "trades": trades, "complete": complete}
-    return Candle.empty(100)._asdict() | period
+    return Candle(100, 100, 100, 100, tick=SYMBOL.settings.tick, lot=SYMBOL.settings.lot)._asdict() | period
 
 
 async def test_a_kline_closes_when_log_time_has_passed_its_end() -> None:
@@ -80,6 +80,7 @@ async def test_klines_in_a_gap_are_left_out() -> None:
 async def test_a_ticker_after_a_gap_has_the_last_price_of_the_group() -> None:
     venue, market = AsyncMock(), AsyncMock()
     venue.ask_history.return_value = {"start_ms": 3000, "time_ms": 7000, "gaps": 1, "statistics": []}
-    venue.last_prices.return_value, market.live_books.return_value = {SYMBOL.pair: 28}, Books(Streams(), Depth(), 0)
+    venue.read_pairs.return_value = {SYMBOL.pair: SYMBOL.settings._replace(last_price=28)}
+    market.live_books.return_value = Books(Streams(), Depth(), 0)
     [ticker] = await read_tickers(venue, market, [SYMBOL], {"window_ms": DAY}, "reader")
     assert (ticker["openTime"], ticker["closeTime"], ticker["lastPrice"]) == (3000, 7000, SYMBOL.tick.text(28))

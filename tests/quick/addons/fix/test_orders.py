@@ -15,6 +15,8 @@ from orderbook.addons.gateway.keys import Keys
 from orderbook.book import (
     AmendOrder,
     Attach,
+    DefinePair,
+    DelistPair,
     Deliver,
     Deposit,
     HaltPair,
@@ -95,6 +97,22 @@ def test_an_order_is_filled_replaced_and_cancelled(desk: Desk) -> None:
     ended = desk.ask("F|11=d|41=b", f"8|37={new[37]}|11=d|41=b|150=4|39=4|151=0.0|14=0.5|58=requested")
     desk.ask(f"F|11=e|41=wrong|37={new[37]}", f"9|37={new[37]}|39=4|434=1|102=0")
     assert len({new[17], fill[17], ended[17]}) == 3
+
+
+def test_reports_keep_the_steps_of_their_revision_and_outdated_orders_are_rejected(desk: Desk) -> None:
+    desk.ask(LIMIT, "8|150=0")
+    desk.market.do(PlaceOrder(Order(None, "ETH/USDC", "ask", 10_000, 5, "bob")))
+    define = DefinePair(PairSpec("ETH/USDC", "0.25", "0.5"))
+    desk.market.do(HaltPair("ETH/USDC", cancel=True), DelistPair("ETH/USDC"), define)
+    old, new = desk._listing.pairs, Listing(desk.market.machine.query(Pairs())).pairs
+    desk._listing.pairs = new
+    fill, _cancelled = desk.received()
+    check(fill, "8|150=F|31=100.25|32=0.5|38=1.5|6=100.25")
+    desk.ask(f"H|11=a|{BUY}", "8|150=I|39=4|44=100.25|14=0.5")
+    desk._listing.pairs = old
+    assert desk.ask(LIMIT.replace("11=a", "11=b"), "8|150=8")[58].startswith("wrong_revision")
+    desk._listing.pairs = new
+    desk.ask(LIMIT.replace("11=a", "11=b"), "8|150=0|38=1.5|44=100.25")
 
 
 def test_the_average_price_is_rounded_and_a_seller_pays_in_the_quote_asset(desk: Desk) -> None:

@@ -91,7 +91,7 @@ async def test_a_change_of_the_members_is_read_at_once(tmp_path: Path, database:
 
 def test_the_trail_has_every_event_that_is_not_routine_and_the_docs_list_them() -> None:
     of_orders = {"accepted", "rejected", "fill", "cancelled", "amended", "expired", "continued", "report"}
-    routine = of_orders | {"transfer_repeated", "pair_revised", "mailbox_changed"}
+    routine = of_orders | {"transfer_repeated", "mailbox_changed"}
     assert {kind.name.lower() for kind in EventKind} - {*EVENTS} == routine
     table = (ROOT / "docs/venue/reports.md").read_text().partition("| event | meaning |")[2].partition("\n\n")[0]
     assert {name for row in table.splitlines()[2:] for name in re.findall(r"\w+", row.split("|")[1])} == {*EVENTS}

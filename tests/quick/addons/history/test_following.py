@@ -504,7 +504,7 @@ async def test_the_history_stops_before_an_event_that_it_would_store_only_in_par
         for price, (change, addition) in enumerate(
             (
                 (lambda raw: [127, *raw[1:]], "the kind 127"),
-                (lambda raw: [*raw, 1], "a further field of fill"),
+                (lambda raw: [*raw, 0, 1], "a further field of fill"),
                 (lambda raw: [*raw[:7], 127, *raw[8:]], "the taker_side 127 of fill"),
             ),
             100,

@@ -54,8 +54,8 @@ PINNED = [
     (book.CancelAllAfter(1, "t"), "91930601a174"),
     (book.CancelAllAfter(0), "91920600"),
     (
-        DefinePair(PairSpec("A/B", "2", "3", 4, **LIMITS, halted=True, unless_delisted=True)),
-        "91dc00120aa3412f42a132a13304050607b039303037313939323534373430393932090a0b0c0d0ec3c3c3",
+        DefinePair(PairSpec("A/B", "2", "3", 4, **LIMITS, halted=True, revision=7)),
+        "91dc00120aa3412f42a132a13304050607b039303037313939323534373430393932090a0b0c0d0ec3c307",
     ),
     (ChangePair("A/B", **LIMITS), "919d0ba3412f42050607b039303037313939323534373430393932090a0b0c0d0ec3"),
     (ChangePair("A/B", max_value=0, prevent_self_trade=False), "919d0ba3412f42c0c0c000c0c0c0c0c0c0c2"),

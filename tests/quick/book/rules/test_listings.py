@@ -1,12 +1,19 @@
-"""Pairs are defined in one step, have distinct names in every API, and can be delisted."""
+"""Pairs are defined in one step, have distinct names in every API, and can be delisted and listed again."""
+
+from dataclasses import replace
+from typing import Any
 
 import pytest
 
 from orderbook.book import (
+    AmendOrder,
+    CancelOrder,
     ChangePair,
     DefineAsset,
     DefinePair,
     DelistPair,
+    Deposit,
+    Fills,
     FindOrder,
     FinishedOrders,
     HaltPair,
@@ -14,6 +21,7 @@ from orderbook.book import (
     Pairs,
     PairSpec,
     ResumePair,
+    TopOfBook,
 )
 from support.book.market import PAIR, Market, RestartingMarket
 
@@ -58,7 +66,7 @@ def test_a_delisted_pair_that_has_traded_keeps_its_name_and_its_past() -> None:
     market = RestartingMarket()
     market.trade(at=5)
     market.do(*DELIST)
-    for command in (DefinePair(PairSpec(PAIR)), ResumePair(PAIR), ChangePair(PAIR, max_price=9)):
+    for command in (DefinePair(PairSpec(PAIR, revision=0)), ResumePair(PAIR), ChangePair(PAIR, max_price=9)):
         assert reason(market.do(command)) == "pair_delisted"
     assert reason(market.buy(1, 1, 5)) == "pair_delisted"
     assert reason(market.do(DefinePair(PairSpec(PAIR.lower())))) == "name_collides"
@@ -73,8 +81,59 @@ def test_an_order_in_the_ticks_of_an_earlier_definition_is_rejected() -> None:
     assert reason(market.buy(2, 1, 5)) == reason(market.buy(2, 1, 5, revision=2)) == "wrong_revision"
     assert reason(market.buy(2, 1, 500, revision=1)) == "done"
     market.cancel(2)
-    assert [order.id for order in market.machine.query(FinishedOrders("bob"))] == [2]
-    assert market.machine.query(FindOrder(1)) is None
+    assert [(order.id, order.revision) for order in market.machine.query(FinishedOrders("bob"))] == [(2, 1), (1, 0)]
+    assert market.machine.query(FindOrder(1)).revision == 0
+
+
+def listed_again() -> Market:
+    """Return a market that has traded once in each of two revisions, and has the open order 1."""
+    market = RestartingMarket(assets={})
+    market.do(*(Deposit(name + asset, 1, name, asset, 10**12) for name in ("bob", "sam") for asset in ("ETH", "USDC")))
+    market.buy(1, 1, 5)
+    market.sell(2, 1, 5, trader="sam")
+    market.do(*DELIST, DefinePair(PairSpec(PAIR, "0.01", "0.1")))
+    market.buy(1, 9, 600, revision=1)
+    market.sell(2, 2, 600, trader="sam", revision=1)
+    return market
+
+
+@pytest.mark.parametrize(
+    "command",
+    [AmendOrder(1, 6), AmendOrder(1, quantity=5), CancelOrder(1, 1), CancelOrder(1, 99), ChangePair(PAIR, max_price=9)],
+)
+def test_each_command_in_ticks_or_lots_must_name_the_present_revision(command: Any) -> None:
+    market = listed_again()
+    assert reason(market.do(command)) == reason(market.do(replace(command, revision=2))) == "wrong_revision"
+    assert reason(market.do(replace(command, revision=1))) == "done"
+
+
+def test_a_whole_order_is_cancelled_without_a_revision() -> None:
+    assert reason(listed_again().do(CancelOrder(1))) == "done"
+
+
+def test_a_pair_that_is_listed_again_keeps_its_fills_and_continues_their_ids() -> None:
+    machine = listed_again().machine
+    for query in Fills(PAIR), Fills():
+        assert [(fill.trade_id, fill.price, fill.revision) for fill in machine.query(query)] == [(1, 5, 0), (2, 600, 1)]
+    [pair] = machine.query(Pairs())
+    assert pair.all_steps() == [("1", "1", 10**8, 10**8, 0), ("0.01", "0.1", 10**7, 10**5, 1)]
+    assert machine.query(TopOfBook(PAIR)).revision == 1
+
+
+def test_a_name_that_has_traded_in_an_earlier_revision_is_never_free() -> None:
+    market = RestartingMarket()
+    market.trade(at=5)
+    market.do(*DELIST, DefinePair(PairSpec(PAIR)), *DELIST, DefinePair(PairSpec(PAIR)), *DELIST)
+    assert reason(market.do(DefinePair(PairSpec(PAIR.lower())))) == "name_collides"
+
+
+def test_a_definition_that_names_its_revision_lists_a_pair_only_once() -> None:
+    market, definition = Market(), DefinePair(PairSpec(PAIR, "2", revision=3))
+    assert reason(market.do(definition)) == "pair_exists"
+    market.do(*DELIST)
+    assert reason(market.do(definition)) == reason(market.do(definition)) == "done"
+    market.do(*DELIST)
+    assert reason(market.do(definition)) == "pair_delisted"
 
 
 def test_a_mistake_in_case_can_be_corrected() -> None:

@@ -19,7 +19,7 @@ from support.server.http_client import CheckedClient
 from support.server.tokens import Minter
 
 NODES = ("http://127.0.0.1:8443", "https://node-2.example")
-MOST_BYTES = 66_000  # of our own files, compressed
+MOST_BYTES = 68_000  # of our own files, compressed
 MOST_ADMIN_BYTES = 12_000  # in addition, for administrators and auditors
 LIBRARY = "lightweight-charts"  # its files are pinned by their hashes
 LARGE_TEXT, TEXT = 3.0, 4.5  # minimum contrasts of WCAG 2

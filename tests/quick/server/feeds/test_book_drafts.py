@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from orderbook.book import CancelOrder
+from orderbook.book import CancelOrder, DefinePair, DelistPair, HaltPair, Order, PairSpec, PlaceOrder
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind
 from orderbook.server.feeds import book_drafts
 from orderbook.server.feeds.publisher import FeedOptions
@@ -57,6 +57,17 @@ def test_subscribers_that_cannot_follow_share_one_change_for_each_level(node):
     assert slow.packets[-1] is fast.packets[-1]
 
 
+def test_a_sum_names_a_new_revision_even_if_its_levels_have_the_same_numbers(node):
+    again = [PlaceOrder(Order(None, PAIR, "ask", price, quantity, revision=1)) for price, quantity, _ in ASKS]
+    node.do(HaltPair(PAIR, cancel=True), DelistPair(PAIR), DefinePair(PairSpec(PAIR, "0.1")), *again)
+    node.do(DefinePair(PairSpec(PAIR, "0.1")))  # a repeat
+    [frame] = node.listen(FeedKind.BOOK, start=(9, 0)).frames(FeedFrameKind.LEVELS)
+    assert frame[3:] == [[], {PAIR: 1}]
+    assert json.loads(node.listen(FeedKind.BOOK, start=(9, 0), text=True).data[1])["revisions"] == {PAIR: 1}
+    assert not node.listen(FeedKind.BOOK, start=(10, 0)).frames(FeedFrameKind.LEVELS)
+    assert node.listen(FeedKind.BOOK).frames(FeedFrameKind.BOOK) == [[FeedFrameKind.BOOK, PAIR, [], ASKS, 1]]
+
+
 @pytest.mark.usefixtures("stepwise")
 def test_a_sum_has_a_limited_number_of_levels(node, monkeypatch):
     monkeypatch.setattr(book_drafts, "STEP_LEVELS", 4)
@@ -101,8 +112,8 @@ def test_changes_during_the_encoding_of_a_snapshot_follow_it(node, monkeypatch):
     node.do(CancelOrder(7))
     assert packed.kinds() == ["SUBSCRIBED"]
     finish(node)
-    assert packed.frames()[1] == [FeedFrameKind.BOOK, PAIR, [], ASKS]
-    assert json.loads(text.data[1]) == {"type": "book", "pair": PAIR, "bids": [], "asks": ASKS}
+    assert packed.frames()[1] == [FeedFrameKind.BOOK, PAIR, [], ASKS, 0]
+    assert json.loads(text.data[1]) == {"type": "book", "pair": PAIR, "bids": [], "asks": ASKS, "revision": 0}
     assert changes(packed) == [[[307, -10, -1]]]
 
 

@@ -465,7 +465,7 @@ def test_a_feed_of_the_book_starts_with_all_levels(node):
     node.do(ask(1, 300), ask(2, 300, 5), ask(3, 310), bid(4, 290), bid(5, 300, 3))
     reader = node.listen(FeedKind.BOOK, pair=PAIR)
     assert reader.frames(FeedFrameKind.BOOK) == [
-        [FeedFrameKind.BOOK, PAIR, [[290, 10, 1]], [[300, 12, 2], [310, 10, 1]]]
+        [FeedFrameKind.BOOK, PAIR, [[290, 10, 1]], [[300, 12, 2], [310, 10, 1]], 0]
     ]
     node.do(bid(6, 310, 13), ask(7, 305))
     assert reader.frames(FeedFrameKind.LEVELS) == [
@@ -474,6 +474,7 @@ def test_a_feed_of_the_book_starts_with_all_levels(node):
             node.index,
             1_000_002,
             [[PAIR, 2, 300, -12, -2], [PAIR, 2, 310, -1, 0], [PAIR, 2, 305, 10, 1]],
+            {},
         ]
     ]
     node.do(ask(8, 305, pair=OTHER))
@@ -535,7 +536,7 @@ def test_json_frames_have_the_same_content(node):
     assert events[2]["events"][1]["sequence"] == [3, 1]
     assert events[2]["next"] == [4, 0]
     assert events[-1] == {"type": "mark", "next": [4, 0]}
-    assert book[1] == {"type": "book", "pair": PAIR, "bids": [], "asks": []}
+    assert book[1] == {"type": "book", "pair": PAIR, "bids": [], "asks": [], "revision": 0}
     assert (book[-2]["index"], book[-2]["time_ms"], book[-2]["next"]) == (3, 1_000_002, [4, 0])
     assert book[-2]["changes"] == [{"pair": PAIR, "side": "ask", "price": 300, "quantity": -4, "orders": 0}]
     gap = node.listen(text=True, start=(1, 0), incarnation=b"another life....")

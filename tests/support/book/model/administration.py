@@ -54,16 +54,20 @@ def _check_assets(state: State, names: list[str]) -> None:
 
 
 def define_pair(state: State, spec: dict[str, Any]) -> None:
-    new = Pair(spec["pair"], **_given(spec | {"pair": None, "unless_delisted": None}))
+    new = Pair(spec["pair"], **_given(spec | {"pair": None, "revision": None}))
     require(PAIR.fullmatch(new.name) and not (state.has_accounts and len(set(new.assets)) == 1), "invalid_pair")
     require(Fraction(new.tick) > 0 and Fraction(new.lot) > 0, "invalid_increment")
     _check_pair_limits(state, new)
+    require(spec["revision"] is None or 0 <= spec["revision"] <= 1024, "invalid_limit")
     pair = state.pairs.get(new.name, new)
-    is_revised = (pair.tick, pair.lot) != (new.tick, new.lot)
+    new.revision = spec["revision"] or 0
     if pair.delisted:
-        require(pair.is_freed and not spec["unless_delisted"], "pair_delisted")
-        pair, new.revision = new, pair.revision + is_revised
-    require(pair is new or not is_revised, "pair_exists")
+        new.revision = pair.revision + 1 if spec["revision"] is None else spec["revision"]
+        require(pair.revision < new.revision <= 1024, "pair_delisted")
+        new.last_trade_id, new.has_traded = pair.last_trade_id, pair.has_traded
+        new.earlier = (*pair.earlier, (pair.tick, pair.lot, pair.base_units, pair.quote_units, pair.revision))
+        pair = new
+    require((pair.tick, pair.lot) == (new.tick, new.lot), "pair_exists")
     if pair is new:
         require(state.definitions < 1024, "too_many_pairs")
         _check_names([new.name], [other.name for other in state.pairs.values() if not other.is_freed])
@@ -82,9 +86,7 @@ def define_pair(state: State, spec: dict[str, Any]) -> None:
         state.pairs[pair.name] = pair
         state.definitions += 1
     fixed = (pair.name, pair.tick, pair.lot, pair.fills_kept)
-    state.emit("pair_defined", *fixed, *_band(pair), pair is new, *_controls(pair))
-    if is_revised:
-        state.emit("pair_revised", pair.name, pair.revision)
+    state.emit("pair_defined", *fixed, *_band(pair), pair is new, *_controls(pair), pair.revision)
     if pair is new and pair.halted:
         state.emit("halted", pair.name)
 
@@ -97,14 +99,15 @@ def delist_pair(state: State, pair: str) -> None:
     found.delisted = True
 
 
-def change_pair(state: State, pair: str, **limits: int | None) -> None:
+def change_pair(state: State, pair: str, revision: int, **limits: int | None) -> None:
     changed = _pair(state, pair)
     require(not changed.delisted, "pair_delisted")
+    require(revision == changed.revision, "wrong_revision")
     _check_pair_limits(state, replace(changed, **_given(limits)))
     vars(changed).update(_given(limits))
     if limits["reference_price"] is not None:
         changed.command_centre = changed.centre
-    state.emit("pair_changed", pair, *_band(changed), *_controls(changed))
+    state.emit("pair_changed", pair, *_band(changed), *_controls(changed), revision)
 
 
 def halt_pair(state: State, pair: str, cancel: bool) -> None:

@@ -11,7 +11,7 @@ NO_TRADE = (0, 0, 0, 0, False)
 
 
 def emit(state: State, kind: str, order: Order, *fields: Any) -> list[Any]:
-    return state.emit(kind, order.id, order.pair.name, order.side, order.price or 0, *fields)
+    return state.emit(kind, order.id, order.pair.name, order.side, order.price or 0, *fields, order.pair.revision)
 
 
 def report(state: State, order: Order, execution: str, trade: tuple[Any, ...] = NO_TRADE) -> None:
@@ -192,6 +192,7 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
     pair, price = maker.pair, maker.price
     quantity = min(maker.part, taker.wanted_at(price), *_bounds(state, taker, price).values())
     pair.last_trade_id = max(pair.last_trade_id, state.trade_floor) + 1
+    pair.has_traded = True
     pair.last_price, pair.reference_price, pair.command_centre = price, 0, pair.command_centre or price
     if not maker.display or maker.filled < maker.display:
         state.count(taker.trader)
@@ -204,7 +205,7 @@ def _fill(state: State, taker: Order, maker: Order) -> None:
     bid, ask = (taker, maker) if taker.is_bid else (maker, taker)
     state.emit(
         "fill", bid.id, ask.id, pair.name, price, quantity, taker.side, bid.shown, ask.shown, state.now,
-        bid.trader, ask.trader, pair.last_trade_id,
+        bid.trader, ask.trader, pair.last_trade_id, pair.revision,
     )  # fmt: skip
     for order, fee in fees.items():
         following = [each.price for each in state.makers_for(order)[:1] if order.funds]

@@ -61,6 +61,8 @@ class Pair:
     halted: bool = False
     delisted: bool = False
     revision: int = 0
+    earlier: tuple[tuple[Any, ...], ...] = ()  # the steps of the earlier revisions
+    has_traded: bool = False  # in any revision
     last_price: int = 0
     last_trade_id: int = 0
     command_centre: int = 0  # of the collar of the last command that matched
@@ -72,7 +74,7 @@ class Pair:
 
     @property
     def is_freed(self) -> bool:
-        return self.delisted and not self.last_price
+        return self.delisted and not self.has_traded
 
     @property
     def centre(self) -> int:

@@ -102,7 +102,7 @@ def _accept(state: State, order: Order) -> None:
         matching.arrive(state, order, "waiting")
     matching.report(state, order, "new")
     resting = 0 if order.is_stop else matching.execute(state, order)
-    event += (resting, order.trader, order.type, order.time_in_force, *terms)
+    event[-1:-1] = (resting, order.trader, order.type, order.time_in_force, *terms)
 
 
 def owner_of(state: State, trader: str) -> str:
@@ -314,8 +314,11 @@ def _own_order(state: State, id: int | str, trader: str, quantity: int | None = 
     return order
 
 
-def cancel_order(state: State, id: int | str, quantity: int | None, trader: str, unless_filled: bool) -> None:
+def cancel_order(
+    state: State, id: int | str, quantity: int | None, trader: str, unless_filled: bool, revision: int
+) -> None:
     order = _own_order(state, id, trader, quantity)
+    require(quantity is None or revision == order.pair.revision, "wrong_revision")
     require(not (unless_filled and order.fills), "has_fills")
     quantity = quantity or order.open
     require(quantity >= order.reported_open or (order.phase != "waiting" and not order.partner), "not_amendable")
@@ -330,8 +333,7 @@ def known_order(state: State, id: int | str, trader: str) -> Order | None:
     """Return the open or kept order that a command names."""
     owner, of_any = trader or state.principal, state.role == "admin" and not trader
     orders = [*state.kept.get(owner, ()), *(state.orders if of_any and isinstance(id, int) else state.orders_of(owner))]
-    order = next((each for each in reversed(orders) if id == each.id or id in each.names), None)
-    return order if order and order.revision == state.pairs[order.pair.name].revision else None
+    return next((each for each in reversed(orders) if id == each.id or id in each.names), None)
 
 
 def report_order(state: State, id: int | str, trader: str) -> None:
@@ -345,7 +347,7 @@ def report_order(state: State, id: int | str, trader: str) -> None:
 
 def _check_names(state: State, order: Order, client_order_id: str, pair: str, revision: int, side: str | None) -> None:
     require(side in (None, order.side) and pair in ("", order.pair.name), "unknown_order")
-    require(not pair or revision == order.pair.revision, "wrong_revision")
+    require(revision == order.pair.revision, "wrong_revision")
     require(order.phase != "waiting" and not order.partner, "not_amendable")
     if client_order_id:
         require(order.client_order_id and order.reuses_id_of is None, "not_amendable")
@@ -379,7 +381,7 @@ def amend_order(
         order.price = order.limit = price
     event = matching.emit(state, "amended", order, order.shown_total, order.shown)
     matching.report(state, order, "amended")
-    event += (order.shown if keeps_place else matching.execute(state, order), order.trader, *old, keeps_place)
+    event[-1:-1] = (order.shown if keeps_place else matching.execute(state, order), order.trader, *old, keeps_place)
     matching.start_stops(state, order.pair)
 
 

@@ -131,6 +131,7 @@ class _Traded(f.Document):
     price: f.Price
     quantity: int
     taker_side: f.SideName
+    revision: f.Revision
 
 
 class PastFill(_Traded):
@@ -185,6 +186,8 @@ class Period(f.Document):
     trades: int
     first_id: int
     last_id: int
+    tick: Annotated[str, Field(description="of its prices; across revisions of the pair, a divisor of their ticks")]
+    lot: Annotated[str, Field(description="of its quantities; across revisions, a divisor of their lots")]
     simulated: Annotated[bool, Field(description="true if it includes the simulated past of `orderbook sandbox`")]
 
 

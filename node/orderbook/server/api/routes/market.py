@@ -35,7 +35,7 @@ async def get_book(call: Call[PairPath, BookQuery, None]) -> Response:
     book, index = await call.ask(TopOfBook(pair, call.query.depth), call.query)
     if book is None:
         raise unknown_pair(pair, index)
-    return read_at(index, pair=pair, bids=book.bids, asks=book.asks)
+    return read_at(index, pair=pair, bids=book.bids, asks=book.asks, revision=book.revision)
 
 
 @route("GET /v1/fills", MARKET_READERS, responses.FillsResponse, missing=NO_PAIR)
@@ -64,7 +64,8 @@ async def list_pairs(call: Call[NoParameters, ReadQuery, None]) -> Response:
     assets = call.group.machine.query(Assets())
     decimals = {asset.asset: asset.decimals for asset in assets or ()}
     accounts = "none" if assets is None else "spot"
-    return read_at(index, halted=halted, accounts=accounts, decimals=decimals, pairs=list(map(document_of, pairs)))
+    documents = [document_of(pair) | {"earlier": list(map(document_of, pair.earlier))} for pair in pairs]
+    return read_at(index, halted=halted, accounts=accounts, decimals=decimals, pairs=documents)
 
 
 def _fill(event: RawEvent, sequence: tuple[int, int], principal: Grant) -> dict[str, Any]:

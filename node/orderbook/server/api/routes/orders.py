@@ -73,9 +73,10 @@ class CancelOf(f.Parameters):
     quantity: Annotated[f.QueryQuantity | None, Field(description="lots to cancel; by default the whole order")] = None
     trader: f.QueryTrader | None = None
     unless_filled: Annotated[Literal["true", "false"], Field(description="reject it if the order has a fill")] = "false"
+    revision: Annotated[f.QueryRevision, Field(description="with `quantity`, it must be that of the pair")] = 0
 
     def command(self, id: int | str) -> CancelOrder:
-        return CancelOrder(id, self.quantity, self.trader or "", self.unless_filled == "true")
+        return CancelOrder(id, self.quantity, self.trader or "", self.unless_filled == "true", self.revision)
 
 
 class ClientOrder(f.Parameters):

@@ -79,7 +79,7 @@ async def _read_group(call: Call[NoParameters, Any, None], trader: str) -> tuple
     pairs = machine.query(Pairs())
     return {
         "period": period,
-        "pairs": {one.pair: queries.Steps(one.tick, one.lot, one.base_units, one.quote_units) for one in pairs},
+        "pairs": {queries.revision_name(one.pair, steps.revision): steps for one in pairs for steps in one.all_steps()},
         "decimals": {asset.asset: asset.decimals for asset in machine.query(Assets()) or ()},
         "balances": {one.asset: one.free + one.held for one in account.balances} if account else {},
         "as_csv": query.format == "csv",

@@ -80,6 +80,7 @@ class FeedBook(f.Document):
     pair: f.PairName
     bids: list[Level]
     asks: list[Level]
+    revision: f.Revision
 
 
 class LevelChange(f.Document):
@@ -106,7 +107,10 @@ class FeedLevels(f.Document):
     index: f.Index
     time_ms: LogTime
     next: Next
-    changes: Annotated[list[LevelChange], Field(min_length=1)]
+    changes: list[LevelChange]
+    revisions: Annotated[
+        dict[str, int], Field(description="pairs that were listed again; after `changes`, all their levels count in it")
+    ] = {}  # noqa: RUF012 - pydantic copies it
 
 
 class FeedMark(f.Document):
