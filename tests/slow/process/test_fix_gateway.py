@@ -209,6 +209,16 @@ async def test_the_end_of_a_key_ends_its_connection_and_cancels_only_orders_that
     assert await venue.open_ids() == ["b"]
 
 
+async def test_closing_an_account_ends_its_connection_and_its_logons(venue: Venue) -> None:
+    leaver = f"{venue.alice}-leaves"
+    await venue.admin.open_account(leaver)
+    desk = await venue.client("LEAVER", leaver)
+    await venue.admin.close_account(leaver)
+    assert await desk.next() is None
+    assert await desk.log_on(venue.port) is None
+    await venue.counted("refused_logons_total", reason="rejected_by_group")
+
+
 async def test_an_expired_key_ends_its_connection(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
     desk = await venue.client("DESK")
     monkeypatch.setattr(FixKey, "has_expired", lambda _key, _now_ms: True)

@@ -462,10 +462,8 @@ async def test_the_script_of_a_new_account_works_and_a_second_trader_cannot_get_
     script = (await opening()).stdout
     only_token = await asyncio.to_thread(run, "open-account", "o'hara $x", *admin, options[-1])
     assert "already has an account" in only_token.stderr
-    await asyncio.to_thread(run, "traders", "--close=o'hara $x", *admin)
-    assert "has keys of" in (await opening()).stderr, "the key of the closed account would open the new one"
+    assert "has keys of" in (await opening()).stderr, "the key of another person would open the account"
     assert (await opening(f"--keys={tmp_path}/typo/keys.jsonl")).exit_code == 2
-    assert "o'hara" not in (await asyncio.to_thread(run, "traders", "o'h", *admin, "--json")).stdout, "still closed"
     opened = json.loads((await opening("--existing", "--json")).stdout)["gateway"]
     client = SpotClient(spot.http, opened["url"], "", opened["key"], opened["secret"])
     while "canTrade" not in await client("GET account"):  # noqa: ASYNC110
@@ -475,6 +473,10 @@ async def test_the_script_of_a_new_account_works_and_a_second_trader_cannot_get_
     assert trader == "--trader=o'hara $x"
     async with spot.http.get(url, headers=[header.split(": ")]) as response:
         assert (await response.json()).get("code") in (None, -1021)  # the timestamp is old after a stall
+
+    await asyncio.to_thread(run, "traders", "--close=o'hara $x", *admin)
+    check(await client("GET account"), code=-2015)
+    assert "is closed" in (await opening("--existing")).stderr
 
 
 async def test_a_listen_key_works_at_every_gateway(spot: Spot) -> None:

@@ -12,7 +12,7 @@ from support.book.event_invariants import EVENT_NAMES
 from support.simulation.client import Status, WriteMode
 from support.simulation.machine import ACCOUNTS, BOOK
 from support.simulation.schedule import Fault
-from support.simulation.trading import KINDS, TERMS, MalformedCommand, Trading
+from support.simulation.trading import ACCOUNT_KINDS, KINDS, TERMS, MalformedCommand, Trading
 from support.simulation.world import World, draw_shape
 
 SEEDS = 200  # at most; the test ends when it has seen everything
@@ -54,6 +54,7 @@ RARE_EVENTS = {  # to save time, these commands are more frequent until their ev
     Trading._halt_pair: ["rejected cancels_pending"],
     Trading._change_fees: ["discount_set"],
     Trading._define_an_asset: ["account_opened", "account_closed", "rejected account_closed"],
+    Trading._decide: ["rejected decision_conflict"],
     Trading._suspend: ["rejected withdrawals_frozen"],
     Trading._revoke: [(WriteMode.PLAIN, Status.REFUSED)],
 }
@@ -61,12 +62,13 @@ RARE_EVENTS = {  # to save time, these commands are more frequent until their ev
 
 @pytest.mark.timeout(900)
 def test_every_command_is_sent_and_every_event_seen(monkeypatch):
-    usual = dict(KINDS)
+    usual = KINDS | ACCOUNT_KINDS
     seen: Counter[object] = Counter()
     for world in _worlds():
         for kind, events in RARE_EVENTS.items():
             is_missing = any(not seen[event] for event in events)
-            monkeypatch.setitem(KINDS, kind, usual[kind] * (10 if is_missing else 1))
+            weights = KINDS if kind in KINDS else ACCOUNT_KINDS
+            monkeypatch.setitem(weights, kind, usual[kind] * (10 if is_missing else 1))
         report = world.run()
         seen += report.commands + report.events + report.entries
         seen.update((write.mode, write.status) for client in world.clients for write in client.writes)

@@ -119,6 +119,8 @@ class Trading:
             commands.append(kind(self, self._earlier(number)))
             if isinstance(commands[-1], HaltPair) and random.random() < 0.5:
                 commands.append(ResumePair(commands[-1].pair))  # too early, if many orders are still to be cancelled
+            elif isinstance(commands[-1], Suspend) and commands[-1].freeze_withdrawals:  # a thief hurries to withdraw
+                commands.append(RequestWithdrawal(f"theft {first}", EPOCH_MS, commands[-1].trader, "USDC", 1))
         random.shuffle(commands)
         if any(isinstance(command, DefinePair) and command.spec.pair == OTHERS_PAIR for command in commands):
             commands += self._list_again(number)
@@ -281,7 +283,8 @@ class Trading:
         random = self._random
         price = self._price() if random.random() < 0.7 else None
         quantity = random.randrange(1, 25) if price is None or random.random() < 0.4 else None
-        return AmendOrder(self._reference(earlier), price, quantity)
+        only_reduce = not self._plain and earlier % 70 == 0
+        return AmendOrder(self._reference(earlier), price, quantity, only_reduce=only_reduce)
 
     def _cancel_all(self, earlier: int) -> Command:
         pair = None if self._random.random() < 0.5 else self._pair()
