@@ -97,6 +97,10 @@ def test_a_closed_name_differs_from_an_unknown_one_in_the_state_hash():
     assert with_closed_bob().machine.state_hash != RestartingMarket(assets={"ETH": 0, "USDC": 0}).machine.state_hash
 
 
+def test_a_snapshot_with_a_closed_account_makes_a_node_check_its_streams():
+    assert restored(with_closed_bob().machine).access_version != book.OrderBook().access_version
+
+
 def test_closing_drops_the_mailboxes_of_a_trader_and_allows_no_new_one():
     market = RestartingMarket(assets={"ETH": 0, "USDC": 0})
     market.context.session = 1

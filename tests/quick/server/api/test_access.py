@@ -9,13 +9,14 @@ from collections.abc import AsyncIterator
 from contextlib import ExitStack
 from pathlib import Path
 from typing import cast
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 import pytest_asyncio
 from aiohttp import WSServerHandshakeError, web
 from aiohttp.test_utils import make_mocked_request
 
+from orderbook.book import Revoke
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL
 from orderbook.protocol.order_frames import SUBPROTOCOL
 from orderbook.protocol.tokens import Refusal, TokenKeys, unsigned
@@ -24,8 +25,10 @@ from orderbook.server.api.http.access import Grant, HostNames, OpenAccess, Token
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.streams.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
+from raftgroup.groups import administration
 from raftgroup.roles import Role
 from raftgroup.runtime import Runtime
+from raftgroup.sessions.errors import RequestRejected
 from support.groups.members import PAIR, Members
 from support.groups.virtual_runtime import VirtualRuntime
 from support.server.http_client import CheckedClient, closed
@@ -255,6 +258,40 @@ async def test_a_revoked_admin_changes_nothing_through_a_node_that_lags(tmp_path
         assert await is_rejected(without_archiver, "POST", "group/archive/abandon", {"url": bucket.url})
         await http.call("POST", "/v1/group/demotion", headers=olga)
         assert await is_rejected(http, "DELETE", "group/demotion")
+        await without_archiver.call("POST", "/v1/group/archive/abandon", {"url": bucket.url}, headers=olga)
+        assert await is_rejected(without_archiver, "DELETE", "group/demotion")
+
+
+async def test_a_revoked_token_cannot_use_sessions_at_a_node_that_lags(api: tuple[ClientApi, CheckedClient]) -> None:
+    node, http = api
+    assert isinstance(node.access, TokenAccess)
+    node.access.valid_from = lambda name: 0
+    socket = await http.client.ws_connect(
+        "/v1/streams/orders", headers=MINTER.header("trader", "eve"), protocols=(JSON_SUBPROTOCOL,)
+    )
+    opening = {"type": "open", "request": 1, "timeout_ms": 600_000}
+    await socket.send_json(opening)
+    session = {"request": 2, "session": (await socket.receive_json())["session"]}
+    await http.call("POST", "/v1/revoke", {"name": "eve"}, headers=MINTER.header("admin", "root"))
+    batch = {"type": "batch", "first": 1, "commands": [{"op": "cancel_all"}], **session}
+    for message in (opening, batch, {"type": "keep_alive", **session}, {"type": "close", **session}):
+        await socket.send_json(message)
+        assert (await socket.receive_json()).get("reason") == "revoked", message
+    await socket.close()
+
+
+async def test_a_membership_change_sees_a_revocation_that_is_not_applied_yet(alone: Members) -> None:
+    group = alone.groups["a"]
+    assert group.replica is not None
+    configuration, index = group.replica.node.configuration, group.replica.node.configuration_index
+    catch_up = group.catch_up
+
+    async def apply_the_revocation(timeout: float) -> None:
+        await group.execute(Revoke("eve"))
+        await catch_up(timeout)
+
+    with patch.object(group, "catch_up", apply_the_revocation), pytest.raises(RequestRejected, match="revoked"):
+        await administration.change_members(group, configuration.voters, (), index, principal="eve", issued=1)
 
 
 @pytest.mark.parametrize("path", ["orders", "fills"])
