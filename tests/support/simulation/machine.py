@@ -265,7 +265,7 @@ def _book_call(body: bytes) -> Any:
 
 def _book_seen(value: Any) -> Any:
     count, levels = value
-    _, bids, asks = levels or (PAIR, [], [])  # the pair may not be defined yet
+    _, bids, asks, *_ = levels or (PAIR, [], [])  # the pair may not be defined yet
     return count, _frozen(bids), _frozen(asks)
 
 
