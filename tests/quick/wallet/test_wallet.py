@@ -265,6 +265,30 @@ async def test_it_goes_further_back_after_a_restore_to_an_earlier_moment(venue: 
     assert (await venue.client.transfer("void")).status == "voided"
 
 
+async def test_a_record_that_went_astray_to_a_successor_does_not_hide_an_earlier_one(venue: Venue) -> None:
+    new = venue.client.group.successor()
+    await venue.credit("1", 1)
+    await MovableClient(new).deposit("alice", 2, "USDC", reference="bank:2", time_ms=START_MS)
+    await venue.credit("2", 2)
+    await venue.make_safe()  # the old group is fenced, so nothing becomes safe
+    venue.client.group = new
+    await venue.step()
+    assert await venue.balance() == (3, 0)
+
+
+async def test_records_that_were_safe_are_not_safe_while_they_are_repeated(venue: Venue) -> None:
+    earlier = venue.client.group.fork()
+    await venue.credit("1", 1)
+    await venue.credit("2", 2)
+    await venue.make_safe()
+    venue.take_over(earlier)
+    await venue.step()
+    venue.take_over()  # it loses both records, and the repeat of the second one arrives late
+    await venue.client.deposit("alice", 2, "USDC", reference="bank:2", time_ms=START_MS)
+    await venue.step()
+    assert await venue.balance() == (3, 0)
+
+
 @pytest.mark.parametrize("amount", [60, 20_000], ids=["paid", "voided"])
 async def test_a_decision_never_applies_to_another_request_with_its_reference(venue: Venue, amount: int) -> None:
     await venue.credit("1", 20_000)
@@ -546,6 +570,31 @@ async def test_the_volumes_can_be_restored_before_any_call(
             venue.restart()
     assert (await venue.step()).lacks_payouts
     assert venue.payouts() == [("first", "alice", 1000)]
+
+
+@pytest.mark.parametrize("call", range(5))
+async def test_restored_volumes_can_move_the_horizon_back_during_a_step(venue: Venue, call: int) -> None:
+    backup, group, calls = await back_up_and_pay_everything(venue), venue.client.group, count()
+    await backup.submit([RequestWithdrawal("second", START_MS, "alice", "USDC", 1000 * 10**8)], None)
+    await venue.client.sleep(36 * DAY_MS / 1000)
+    for _ in range(2):
+        await venue.client.deposit("carol", 1, "USDC")
+    assert await venue.client.transfer("first") is None
+    venue.client.before_call = lambda: group.restore_volumes(backup) if next(calls) == call else None
+    for _ in range(3):
+        with suppress(WrongGroup):
+            await venue.step()
+    assert venue.payouts() == [("first", "alice", 1000)]
+
+
+async def test_a_request_that_is_open_again_does_not_count_as_its_decision(venue: Venue) -> None:
+    await venue.credit("1", 100)
+    await venue.request("w", 60)
+    backup = venue.client.group.fork()
+    await venue.credit("2", 5)
+    venue.client.group.restore_volumes(backup)
+    await venue.step()
+    assert await venue.balance() == (45, 0)
 
 
 async def test_a_postponed_record_does_not_hide_that_later_ones_are_lost(venue: Venue) -> None:
