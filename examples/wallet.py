@@ -96,7 +96,7 @@ class Wallet:
         self._incarnation = ""  # in memory only: a restart is treated like a takeover
         self._sent = 0  # this incarnation has the records up to this number
         self._mark = (0, 0)  # a log index, and the number that is safe when this index is
-        self._now_ms = self._horizon_ms = 0  # of the group's last status
+        self._now_ms = 0  # the log time in the group's last status
         self._decimals: dict[str, int] = {}  # by asset
 
     # --- for the venue's staff ----------------------------------------------------------------------------------------
@@ -177,7 +177,7 @@ class Wallet:
         self._sql("UPDATE venue SET id = ? WHERE id = ''", [status.venue_id])
         if (own := self._sql("SELECT id FROM venue").fetchone()["id"]) != status.venue_id:
             raise WrongGroup(f"the journal belongs to the venue {own}, not to {status.venue_id}; check the addresses")
-        self._now_ms, self._horizon_ms = status.log_time_ms, status.horizon_ms
+        self._now_ms = status.log_time_ms
         return status
 
     def _go_back(self, number: int) -> None:
@@ -247,8 +247,8 @@ class Wallet:
         return found is not None and found.withdrawal == request and self._record_decision(request, decision)
 
     def _has_rejected_payouts(self) -> bool:
-        query = "SELECT 1 FROM journal WHERE problem NOT NULL AND decision = 'pay' AND time_ms > ? AND NOT is_dismissed"
-        return bool(self._sql(query, [self._horizon_ms]).fetchall())
+        query = "SELECT 1 FROM journal WHERE problem NOT NULL AND decision = 'pay' AND NOT is_dismissed"
+        return bool(self._sql(query).fetchall())
 
     def _is_approved(self, request: Request) -> bool:
         query = "SELECT 1 FROM approvals WHERE (reference, time_ms, content) = (?, ?, ?)"

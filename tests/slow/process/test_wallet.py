@@ -70,7 +70,9 @@ async def test_a_standby_is_promoted_beside_a_living_group(server: str, tmp_path
     direct = access(tmp_path / "credentials", server) | {"ORDERBOOK_ARCHIVE__INTERVAL": "0.5"}
     async with proxy_to(server) as proxy, sites_in(tmp_path, f"{STORE}/split", **direct) as sites:
         old, new = sites.add("old", 1), sites.add("new", 3)
-        await old.start(**access(tmp_path / "proxied", proxy.address))
+        proxied = access(tmp_path / "proxied", proxy.address)
+        (tmp_path / "proxied" / "SAME_STORE_AS").write_text(server.removeprefix("http://"))
+        await old.start(**proxied)
         await new.start("standby", old)
         async with market_of(sites) as market:
             market.receive("carol", 500, "USDC")
