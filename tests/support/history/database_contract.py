@@ -119,6 +119,7 @@ async def test_candles_and_tickers_span_revisions_exactly(database: Database) ->
     [day] = (await ask(database, Statistics(PAIR, DAY)))["statistics"]
     expected = [*map(Decimal, ("30", "31.2", "30", "31.2", "5.5", "166.8", "166.8"))]
     assert in_decimals(hour, *names) == in_decimals(day, *names) == expected
+    assert in_decimals(hour, "taker_bid_quantity") == [Decimal("5.5")]
     assert in_decimals(day, "last_quantity") == [Decimal("1.5")]
     [later] = (await ask(database, Statistics(PAIR, 0, start_ms=START_MS + 2000)))["statistics"]
     assert in_decimals(later, "previous_close", "open", "last_quantity") == [30, Decimal("31.2"), Decimal("1.5")]
@@ -144,6 +145,24 @@ async def test_statements_and_reports_sum_each_revision_in_its_own_steps(databas
     assert statement["reconciled"] and lines == [("30", "4"), ("30", "-120"), ("31.2", "1.5"), ("31.2", "-46.8")]
     [pair] = (await answer(queries.Report(*common, {}, False, {})))["pairs"]
     assert (pair["pair"], pair["trades"], pair["quantity"], pair["value"]) == (PAIR, 2, "5.5", "166.8")
+
+
+async def test_an_aggregate_ends_with_its_revision(database: Database) -> None:
+    def trade(revision: int) -> list[PlaceOrder]:
+        return [PlaceOrder(Order(side.code, PAIR, side, 5, 1, "bob", revision=revision)) for side in Side]
+
+    log = Log()
+    log.do(*trade(0), HaltPair(PAIR), DelistPair(PAIR), DefinePair(PairSpec(PAIR, "2")), *trade(1))
+    await write(database, log.batch())
+    assert [row["revision"] for row in (await ask(database, Aggregates(Page(9), PAIR)))["aggregates"]] == [0, 1]
+
+
+async def test_a_history_that_begins_late_learns_the_steps_of_earlier_revisions(database: Database) -> None:
+    log = relisted_log()
+    first = len(log.entries) - 4  # the first order
+    await write(database, Batch(1, first - 1, [], "no_archive", log.book.query(book.Pairs())), log.batch(first))
+    [day] = (await ask(database, Candles(Page(1), PAIR, "1d")))["candles"]
+    assert in_decimals(day, "value") == [Decimal("166.8")]
 
 
 async def test_a_gap_can_hide_a_listing_and_a_takeover_can_undo_one(database: Database, tmp_path: Path) -> None:

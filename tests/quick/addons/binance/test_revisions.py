@@ -3,17 +3,31 @@
 from __future__ import annotations
 
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from msgspec.json import decode
 
-from orderbook.addons.binance import reports, summaries
+from orderbook.addons.binance import amends, market_data, reports, summaries
 from orderbook.addons.binance.market import Books
+from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.history import records
-from orderbook.book import DefinePair, DelistPair, FinishedOrders, HaltPair, Pairs, PairSpec, Report, Side, typed
+from orderbook.book import (
+    Command,
+    CommandResult,
+    DefinePair,
+    DelistPair,
+    FindOrder,
+    FinishedOrders,
+    HaltPair,
+    Pairs,
+    PairSpec,
+    Report,
+    Side,
+    typed,
+)
 from orderbook.protocol.candles import NO_TRADES
 from orderbook.protocol.market_data import Depth, LoggedEvent
 from raftgroup.sessions.errors import OutcomeUnknown
@@ -67,6 +81,25 @@ def test_streams_that_lag_behind_the_symbols_have_the_old_steps(log: Log) -> Non
     assert [(each["p"], each["q"]) for each in sent if "p" in each] == TRADES
     assert [(each["a"], each["A"]) for each in sent if float(each.get("A", 0))] == TRADES
     depth.close.assert_called_once_with("the symbol was listed again")
+
+
+async def test_a_snapshot_of_the_book_has_the_steps_of_its_own_revision(log: Log) -> None:
+    client = Mock(request=AsyncMock(return_value={"index": 3, "bids": [[30, 2, 1]], "asks": [], "revision": 0}))
+    venue = Mock(client=lambda: client, strangers=AsyncMock())
+    call = Mock(parameters=Parameters({}), venue=venue, symbol=lambda: symbols_of(log).named("AQ"))
+    assert (await market_data.depth(call))["bids"] == TRADES[:1]
+
+
+async def test_an_amend_names_the_revision_of_its_quantity(log: Log) -> None:
+    log.place(7, Side.BID, 30, 5, "bob", revision=1)
+
+    async def execute(command: Command) -> CommandResult[int]:
+        return CommandResult([typed(raw, (0, 0)) for raw in log.do(command).events])
+
+    call = Mock(parameters=Parameters({"orderId": "7", "newQty": "0.2"}), execute=execute, key=Mock(trader="bob"))
+    call.symbol, call.client.query = lambda: symbols_of(log).named("AQ"), AsyncMock(side_effect=log.book.query)
+    await amends.amend(call)
+    assert log.book.query(FindOrder(7)).quantity == 2
 
 
 def test_symbols_that_lag_write_no_number_of_a_later_revision(log: Log) -> None:

@@ -133,6 +133,22 @@ async def test_statements_and_reports_reconcile_with_the_group(
             await venue.http.call("GET", f"/v1/history/{query}", None, status, headers=MINTER.header(role, "bob"))
 
 
+async def test_a_statement_stays_the_same_when_its_pair_is_listed_again(
+    tmp_path: Path, stack: AsyncExitStack, database: Database
+) -> None:
+    venue = await alone(tmp_path, stack, accounts=True)
+    await venue.fund("first")
+    http, nodes, credentials = venue.connection("admin")
+    async with venue.following(database), AsyncClient(nodes, credentials=credentials, http=http) as client:
+        await venue.history.status(min_index=await venue.trade(100))
+        before = await client.statement("2020-01-01", "2999-01-01", trader="bob")
+        await client.halt(PAIR)
+        await client.delist_pair(PAIR)
+        await venue.history.status(min_index=(await client.define_pair(PAIR, "0.25", "0.5")).index)
+        after = await client.statement("2020-01-01", "2999-01-01", trader="bob")
+        assert after.reconciled and (after.lines, after.balances) == (before.lines, before.balances)
+
+
 async def test_only_an_admin_can_scan_all_trades(tmp_path: Path, stack: AsyncExitStack, database: Database) -> None:
     venue = await alone(tmp_path, stack)
     async with venue.following(database):
