@@ -86,7 +86,7 @@ async def test_side_and_time_in_force_are_accepted_in_any_case(word: str, side: 
 
 async def test_orders_of_a_pair_that_the_node_has_only_just_applied() -> None:
     order = dict.fromkeys(field.name for field in fields(OrderState)) | ORDER | TERMS
-    order |= dict.fromkeys(("filled", "value", "fee", "arrival", "created_ms", "updated_ms"), 0)
+    order |= dict.fromkeys(("filled", "value", "fee", "arrival", "created_ms", "updated_ms", "revision"), 0)
     order |= {"id": 7, "open": 1, "client_order_id": "", "client_list_id": "", "status": "open", "take_profit": False}
     known: list[str] = []
 
