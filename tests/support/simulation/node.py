@@ -125,7 +125,7 @@ class Node:
         )
         self.disk.before = runtime.before_operation
         if environment.sockets is None:
-            channel = environment.peers.attach(self.name, runtime)
+            channel = environment.peers.attach(self.member_name, runtime)
         else:
             channel = environment.sockets.attach(self.member_name, runtime).channel(GROUP, KEY)
         Frontend(runtime, environment.clients.attach(self.name, runtime), lambda: self.group, lambda: self.is_busy)
@@ -158,7 +158,7 @@ class Node:
         environment = self.environment
         environment.scheduler.note(self.name, f"ends ({how.value}) {why}".rstrip())
         self.runtime = self.group = self.watched = None
-        environment.peers.detach(self.name)
+        environment.peers.detach(self.member_name)
         environment.clients.detach(self.name)
         if environment.sockets is not None and how is End.KILL:
             environment.sockets.reset(self.name)

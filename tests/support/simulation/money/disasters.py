@@ -80,7 +80,7 @@ async def recover(world: MoneyWorld, random: Random, site: Site) -> None:
     if len(members) < 3:
         return await restore(world, random, site)
     survivor, *others = random.sample(members, 3)
-    site.peers.partition([survivor.name], [node.name for node in others])
+    site.peers.partition([survivor.member_name], [node.member_name for node in others])
     if random.random() < 0.7:  # otherwise the archive soon has more than the survivor
         _cut_off(world, random, site, others)
     are_lost = random.random() < 0.6
@@ -132,6 +132,24 @@ async def _add_members(world: MoneyWorld, random: Random, survivor: Machine, oth
 
 def _count_voters(node: Machine) -> int:
     return len(node.replica.node.configuration.voters) if node.replica is not None else 0
+
+
+async def restore_the_volumes(world: MoneyWorld, random: Random, site: Site) -> None:
+    """Start machines on a backup of the volumes, in place of the group or beside it."""
+    backup = {node: node.disk.copy() for node in site.nodes.values()}
+    if not backup or not all(node.incarnation for node in backup):
+        return await restore(world, random, site)
+    world.invariants.forked.update(node.incarnation for node in backup)
+    if random.random() < 0.4:  # so that both may find the archive where they have left it
+        _cut_off(world, random, site)
+    await asyncio.sleep(random.random() ** 2 * 4)
+    if random.random() < 0.5:
+        site.destroy()
+    copy = world.add_site(site.source, len(backup))
+    copy.start_on(backup)
+    if random.random() < 0.5:
+        _cut_off(world, random, copy)
+    return None
 
 
 async def change_the_place(world: MoneyWorld, random: Random, site: Site) -> None:
@@ -265,6 +283,8 @@ DISASTERS = (
     move_as_planned,
     recover,
     recover,
+    restore_the_volumes,
+    restore_the_volumes,
     change_the_place,
     damage_objects,
     forge_objects,

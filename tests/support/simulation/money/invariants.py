@@ -10,6 +10,9 @@
 - Members and standbys have the same state at the same index of an incarnation.
 
 ``staff`` checks the decisions of the wallet.
+
+An incarnation whose volumes were copied is *forked*. It has two histories until one of them stops, so only the
+invariants of money and of the owner apply to it.
 """
 
 from __future__ import annotations
@@ -110,6 +113,7 @@ class MoneyInvariants:
         self.safe: list[Run] = []
         self.acknowledged: dict[str, set[tuple[int, bytes]]] = defaultdict(set)  # index and digest, by incarnation
         self.planned: dict[str, set[tuple[int, bytes]]] = {}  # what its planned successor has started with
+        self.forked: set[str] = set()
         self._paid_in = paid_in
         self._paid_out = paid_out
         self._meanings: dict[str, tuple[Any, ...]] = {}
@@ -121,6 +125,8 @@ class MoneyInvariants:
         incarnation = group.identity.incarnation
         if self._incarnations.setdefault(group.state.recovery_number, incarnation) != incarnation:
             return  # the entry is older than the takeover
+        if incarnation.hex() in self.forked:
+            return
         for event in (typed(raw, (0, 0)) for raw in applied.events):
             if isinstance(event, Accepted):
                 self._means(f"order {event.order_id}", applied, event.trader, event.side, event.price, event.quantity)
@@ -137,15 +143,18 @@ class MoneyInvariants:
         if (state := group.state) is None or state.is_within_entry:
             return
         if group.replica is None:
-            if group.source is not None and (known := self._hashes.get((group.source.incarnation, state.index))):
+            followed = group.source.incarnation if group.source is not None else ""
+            if followed not in self.forked and (known := self._hashes.get((followed, state.index))):
                 self._compare(name, state, known)
             return
         incarnation, origin = group.identity.incarnation.hex(), state.archive.origin
-        self._compare(name, state, self._hashes.setdefault((incarnation, state.index), state.state_hash))
+        if incarnation not in self.forked:
+            self._compare(name, state, self._hashes.setdefault((incarnation, state.index), state.state_hash))
         if origin and origin.promotion and origin.promotion.token and origin.incarnation.hex() not in self.planned:
             self.planned[origin.incarnation.hex()] = {(run.index, run.digest) for run in state.machine.runs}
-        if (safe_index := group.safe_index) > self._safe_indexes[incarnation]:
-            self._safe_indexes[incarnation] = safe_index
+        history = name if incarnation in self.forked else incarnation
+        if (safe_index := group.safe_index) > self._safe_indexes[history]:
+            self._safe_indexes[history] = safe_index
             self._check_safe(name, incarnation, state.machine, safe_index)
 
     def _compare(self, name: str, state: ReplicatedState, known: int) -> None:
@@ -181,7 +190,8 @@ class MoneyInvariants:
         if book.runs[: len(self.safe)] != self.safe:
             raise InvariantBroken(f"{name} lacks batches that were safe")
         for incarnation, kept in self.planned.items():
-            if lost := sorted(index for index, _ in self.acknowledged[incarnation] - kept):
+            lost = sorted(index for index, _ in self.acknowledged[incarnation] - kept)
+            if lost and incarnation not in self.forked:
                 raise InvariantBroken(f"the planned move from {incarnation} has lost the acknowledged entries {lost}")
         expected: Counter[tuple[str, str]] = Counter()
         for payments, sign in ((self._paid_in, 1), (self._paid_out, -1)):

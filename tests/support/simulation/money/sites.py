@@ -19,6 +19,7 @@ from raftgroup.groups.lifecycle.lifecycle import GroupSetup
 from raftgroup.groups.member import GroupMember
 from raftgroup.sessions.errors import GroupError, OutcomeUnknown, Unavailable
 from support.faults.bucket import FaultyBucket
+from support.faults.disk import FaultyDisk
 from support.faults.network import FaultyNetwork
 from support.simulation.machine import ACCOUNTS
 from support.simulation.money.invariants import HistoryBook
@@ -147,6 +148,13 @@ class Site:
         self.nodes = {name: Machine(name, self, environment) for name in names}
         for node in self.nodes.values():
             node.restart_at = self.scheduler.now + self.random.random() * 0.5
+
+    def start_on(self, volumes: dict[Machine, FaultyDisk]) -> None:
+        """Give the machines, before their first start, the volumes and the configuration of those of another site."""
+        self.has_started = True
+        for node, (original, disk) in zip(self.nodes.values(), volumes.items(), strict=True):
+            node.disk, node.member_name = disk, original.member_name
+            node.storage, node.given = original.storage, original.given
 
     def leader(self) -> Machine | None:
         return next((node for node in self.nodes.values() if node.replica and node.replica.leads), None)

@@ -120,8 +120,9 @@ class MoneyWorld:
         """Return the URLs that have entries, in the order in which they were configured."""
         return [url for url in self._urls if any(map(LogName.parse, self.store.at(url).objects))]
 
-    def add_site(self, source: Source | None) -> Site:
-        site = Site(self, ascii_lowercase[len(self.sites)], self.random.choice((1, 3) if source else (3,)), source)
+    def add_site(self, source: Source | None, size: int = 0) -> Site:
+        size = size or self.random.choice((1, 3) if source else (3,))
+        site = Site(self, ascii_lowercase[len(self.sites)], size, source)
         self.scheduler.note(site.name, f"is at {site.storage.url}, and starts from {source}")
         self.sites.append(site)
         self._machines |= site.nodes
