@@ -8,11 +8,12 @@ from typing import Any
 import pytest
 
 from orderbook.book import OrderBook
-from raftgroup.archive import source, takeover
+from raftgroup.archive import ownership, source, takeover
 from raftgroup.archive.ownership import Ownership
 from raftgroup.archive.reader import Archive
 from raftgroup.groups.member import GroupMember
 from support.simulation.invariants import InvariantBroken
+from support.simulation.money.disasters import DISASTERS, promote, restore, restore_the_volumes, supersede_a_successor
 from support.simulation.money.users import EXAMPLE
 from support.simulation.money.world import MONEY_SEEDS, MoneyWorld
 from support.simulation.small_worlds import run
@@ -34,11 +35,12 @@ def pay_before_the_archive_has_it(patch: Patch) -> None:
     patch.setattr(GroupMember, "safe_index", property(lambda self: safe_index(self) and self.applied_index))
 
 
-def never_look_at_the_fence(patch: Patch) -> None:
-    async def ignore(*arguments: Any) -> None:
-        pass
+async def _ignore(*arguments: Any) -> None:
+    pass
 
-    patch.setattr(Ownership, "obey_fence", ignore)
+
+def never_look_at_the_fence(patch: Patch) -> None:
+    patch.setattr(Ownership, "obey_fence", _ignore)
 
 
 def write_the_fence_after_the_last_read(patch: Patch) -> None:
@@ -76,14 +78,25 @@ def take_every_request_as_approved(patch: Patch) -> None:
     patch.setattr(EXAMPLE.Wallet, "_is_approved", lambda self, request: True)
 
 
-BUGS = {  # to save time: the seed at which the search starts
-    pay_before_the_archive_has_it: 0,
-    never_look_at_the_fence: 2,
-    write_the_fence_after_the_last_read: 1132,
-    credit_a_forgotten_reference_again: 0,
-    skip_ids_for_one_predecessor_only: 0,
-    decide_from_the_list_of_requests: 0,
-    take_every_request_as_approved: 0,
+def never_compare_the_log_with_the_archive(patch: Patch) -> None:
+    for name in ("require_continuation", "record_cut"):
+        patch.setattr(ownership, name, _ignore)
+
+
+def let_a_copy_write_without_recording_its_cuts(patch: Patch) -> None:
+    patch.setattr(ownership, "record_cut", _ignore)
+
+
+BUGS = {  # to save time: the only disasters of the search
+    pay_before_the_archive_has_it: DISASTERS,
+    never_look_at_the_fence: (restore, promote),
+    write_the_fence_after_the_last_read: (restore, promote),
+    credit_a_forgotten_reference_again: DISASTERS,
+    skip_ids_for_one_predecessor_only: (supersede_a_successor,),
+    decide_from_the_list_of_requests: DISASTERS,
+    take_every_request_as_approved: DISASTERS,
+    never_compare_the_log_with_the_archive: (restore_the_volumes,),
+    let_a_copy_write_without_recording_its_cuts: (restore_the_volumes,),
 }
 
 
@@ -91,12 +104,12 @@ BUGS = {  # to save time: the seed at which the search starts
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.__name__)
 def test_the_simulator_finds(bug, monkeypatch: Patch) -> None:
     bug(monkeypatch)
-    for seed in MONEY_SEEDS[BUGS[bug] :][:HUNTED_SEEDS]:
+    for seed in MONEY_SEEDS[:HUNTED_SEEDS]:
         try:
-            MoneyWorld(seed).run()
+            MoneyWorld(seed, disasters=BUGS[bug]).run()
         except InvariantBroken as error:
             print(f"found with seed {seed}: {error!r:.200}")
             monkeypatch.undo()
-            run(seed)  # the failure must be caused by the bug
+            MoneyWorld(seed, disasters=BUGS[bug]).run()  # the failure must be caused by the bug
             return
     pytest.fail(f"not found within {HUNTED_SEEDS} seeds")

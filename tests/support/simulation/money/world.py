@@ -44,10 +44,11 @@ FAULTS = {
 
 
 class MoneyWorld:
-    """``faults`` replace those of machines and networks that the seed would draw."""
+    """``faults`` replace those of machines and networks that the seed would draw. It also draws from ``disasters``."""
 
-    def __init__(self, seed: int, faults: Sequence[Fault] | None = None) -> None:
+    def __init__(self, seed: int, faults: Sequence[Fault] | None = None, disasters: Sequence[Any] = DISASTERS) -> None:
         self.seed = seed
+        self._disasters = disasters
         random = self.random = Random(f"{seed} money")
         shape = draw_shape(seed)
         faults = draw_schedule(seed, shape.seconds) if faults is None else faults
@@ -176,7 +177,7 @@ class MoneyWorld:
         tasks = []
         for number in range(DISASTERS_A_RUN):
             random = Random(f"{self.seed} disaster {number}")
-            disaster, site = random.choice(DISASTERS), next((node.site for node in self._active()[::-1]), first)
+            disaster, site = random.choice(self._disasters), next((node.site for node in self._active()[::-1]), first)
             self.count(disaster.__name__.replace("_", " "), site.name)
             tasks.append(self.runtime.spawn(disaster(self, random, site), disaster.__name__))
             await asyncio.sleep(random.uniform(1, 7))
