@@ -18,8 +18,8 @@ from support.cluster.group_under_test import GroupUnderTest, condition
 from support.cluster.operator_release import OperatorRelease
 from support.cluster.plugin_commands import answer
 from support.paths import ROOT
+from support.ports import free_ports
 from support.process.postgresql import running_postgresql
-from support.process.processes import free_ports
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]
 

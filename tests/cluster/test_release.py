@@ -19,7 +19,8 @@ import pytest_asyncio
 import yaml
 
 from support.cluster.commands import run
-from support.process.processes import free_ports, is_free, until
+from support.ports import free_ports, is_free
+from support.process.processes import until
 from support.release import VERSION, artifact, install
 
 pytestmark = [pytest.mark.release, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(900)]

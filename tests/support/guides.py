@@ -30,7 +30,8 @@ import pytest
 from support.cli.run import run
 from support.client.programs import python
 from support.paths import ROOT
-from support.process.processes import SECONDS, Local, finish, free_ports, is_free, start_command, until
+from support.ports import free_ports, is_free
+from support.process.processes import SECONDS, Local, finish, start_command, until
 
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
 _BLOCK = re.compile(

@@ -22,6 +22,7 @@ from raftgroup import (
     Unavailable,
 )
 from support.groups.counter_machine import Counter
+from support.network.members import NETWORK
 
 SECONDS = 30.0
 QUICK = ReplicaOptions(tick=0.01, announce_every=0.02, snapshot_entries=10, tail_entries=2, check_every=4)
@@ -66,7 +67,7 @@ def doing(action) -> Lists:
 
 @pytest.fixture
 async def network(tmp_path):
-    async with Network("test", tmp_path / "ada") as network:
+    async with Network(NETWORK, tmp_path / "ada") as network:
         yield network
 
 
@@ -77,7 +78,7 @@ async def alone(network, machine, options=QUICK):
 
 
 async def three(stack, root, machines):
-    networks = [await stack.enter_async_context(Network("test", root / name)) for name in "abc"]
+    networks = [await stack.enter_async_context(Network(NETWORK, root / name)) for name in "abc"]
     for network in networks[1:]:
         await network.discovery.sync_with(networks[0].local.address)
     groups = [
@@ -107,7 +108,7 @@ async def test_a_group_grows_and_shrinks_with_its_state(network, tmp_path):
     await first.execute(Put("a", [1]))
     with pytest.raises(TimeoutError, match="no node without a group is connected as bo, cy"):
         await first.change_members("ada", "bo", "cy", timeout=0.05)
-    async with Network("test", tmp_path / "bo") as bo, Network("test", tmp_path / "cy") as cy:
+    async with Network(NETWORK, tmp_path / "bo") as bo, Network(NETWORK, tmp_path / "cy") as cy:
         for each in (bo, cy):
             await each.discovery.sync_with(network.local.address)
         second, third = [await each.join(Lists(""), key="key", options=QUICK) for each in (bo, cy)]
@@ -285,7 +286,7 @@ async def test_a_value_of_another_type_is_reported_and_the_corrected_class_conti
     tmp_path, batches, is_restored, compare_state, takes_snapshot
 ):
     options = QUICK._replace(snapshot_entries=1000, check_every=1 if compare_state else 1000)
-    async with Network("test", tmp_path / "ada") as network:
+    async with Network(NETWORK, tmp_path / "ada") as network:
         group = await alone(network, noting(compare_state=compare_state), options)
         if is_restored:
             await group.execute("a")
@@ -299,7 +300,7 @@ async def test_a_value_of_another_type_is_reported_and_the_corrected_class_conti
             if takes_snapshot:
                 group._member.replica.snapshots.take()
             await group.when(SECONDS).committed().reaches(10_000)
-    async with Network("test", tmp_path / "ada") as network:
+    async with Network(NETWORK, tmp_path / "ada") as network:
         group = await alone(network, noting(note=str | None, compare_state=compare_state), options)
         assert (await group.query()).value.last is None
 
@@ -421,12 +422,12 @@ async def test_invalid_arguments_are_rejected(network, tmp_path):
     with pytest.raises(ValueError, match="'stong' is not a valid Consistency"):
         await group.query(None, "stong")
     with pytest.raises(RuntimeError, match="async with"):
-        await Network("test", tmp_path / "bea").join(Lists(""), key="key")
+        await Network(NETWORK, tmp_path / "bea").join(Lists(""), key="key")
 
 
 async def test_a_stream_reaches_a_member_without_a_group_and_executes_nothing(network, tmp_path):
     group = await alone(network, Lists(""))
-    async with Network("test", tmp_path / "bea") as other:
+    async with Network(NETWORK, tmp_path / "bea") as other:
         await other.discovery.sync_with(network.local.address)
         producer, consumer = network.streams.produce(Put), other.streams.consume(Put)
         await consumer.when(SECONDS).subscribed()

@@ -1,7 +1,6 @@
 """The programs of the guides for library users and of examples/ run, and print the documented output."""
 
 import re
-import socket
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -11,6 +10,7 @@ import pytest
 import raftgroup
 from support.guides import blocks, read
 from support.paths import ROOT
+from support.ports import free_ports
 
 PAGES = read("docs/start/library.md") + read("docs/library/streams.md")
 FILES = {block.code.split()[1]: block for block in blocks(PAGES) if block.language == "python"}  # named in a comment
@@ -70,10 +70,9 @@ def test_the_program_in_the_docstring_continues_with_its_data(tmp_path):
 
 
 def test_the_store_of_the_guide_survives_the_restart_of_one_of_three_processes(folder):
-    with ExitStack() as stack:
-        ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
+    first = free_ports(3)
     program = folder / "member.py"
-    program.write_text(re.sub(r"740(\d)", lambda match: str(ports[int(match[1]) - 1]), program.read_text()))
+    program.write_text(re.sub(r"740(\d)", lambda match: str(first + int(match[1]) - 1), program.read_text()))
 
     def start(name):
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}

@@ -11,6 +11,7 @@ from raftgroup.network.service_records import ServiceLookup
 from support.network.dns_server import DnsServer
 from support.network.members import until
 from support.network.raw_peer import RawPeer
+from support.ports import free_ports
 
 SERVICE = "book-peers.shop.svc.cluster.local"
 
@@ -31,13 +32,6 @@ def publish(dns, **ports):
 def watch(member, dns):
     lookup = ServiceLookup(SERVICE, 7400, ["127.0.0.1"], dns.port, 10.0)
     member.peers.discovery.watch_service(lookup, every=0.05)
-
-
-async def unused_port(members):
-    """Return a port without a listener."""
-    member = await members.start("gone")
-    await members.stop(member)
-    return member.peers.port
 
 
 # --- static -----------------------------------------------------------------------------------------------------------
@@ -79,7 +73,7 @@ async def test_sync_with_the_own_address_has_no_effect(members):
 
 
 async def test_sync_with_an_unreachable_address_reports_why_and_keeps_dialling(members):
-    port = await unused_port(members)
+    port = free_ports(1)
     a = await members.start("a")
     with pytest.raises(PeerUnreachable, match=f"127.0.0.1:{port}: unreachable: Cannot connect"):
         await a.peers.discovery.sync_with(f"127.0.0.1:{port}", timeout=0.3)
@@ -114,7 +108,7 @@ async def test_addresses_added_before_the_start_are_dialled_after_it(members):
 
 async def test_repeated_failures_of_a_dial_are_logged_once(members, caplog):
     caplog.set_level(logging.INFO)
-    port = await unused_port(members)
+    port = free_ports(1)
     a = await members.start("a")
     a.peers.discovery.add(f"127.0.0.1:{port}")
     tries = []

@@ -18,7 +18,8 @@ from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.browser.browsing import PHONE, agree, has_text, needs_chromium, shown, use_token, was_notified
 from support.browser.market import LOT, TICK
 from support.client.json_api import ApiClient
-from support.process.processes import SECONDS, STABLE_LEADER, end_group, free_ports, raise_it
+from support.ports import free_ports
+from support.process.processes import SECONDS, STABLE_LEADER, end_group, raise_it
 from support.server.tokens import Minter
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), needs_chromium]

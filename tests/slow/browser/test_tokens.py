@@ -20,7 +20,8 @@ from support.browser.browsing import (
 )
 from support.browser.market import enter
 from support.client.json_api import ApiClient
-from support.process.processes import KEY, SECONDS, end_group, free_ports, raise_it
+from support.ports import free_ports
+from support.process.processes import KEY, SECONDS, end_group, raise_it
 from support.server.tokens import Minter
 
 pytestmark = needs_chromium

@@ -14,8 +14,9 @@ import pytest
 from orderbook import AsyncClient, Client, Unreachable
 from support.cli.run import json_lines, run
 from support.guides import Reader, read, reading
+from support.ports import free_ports
 from support.process.archive_variables import PUBLIC_KEY, archiving_to
-from support.process.processes import SECONDS, free_ports
+from support.process.processes import SECONDS
 
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("openssl", "curl"))), reason="needs openssl and curl")
 

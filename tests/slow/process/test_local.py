@@ -19,7 +19,8 @@ from orderbook import AsyncClient
 from orderbook.book._compiled import OPTION
 from orderbook.cli.run.sandbox import FUNDS
 from orderbook.installation import INTERPRETED
-from support.process.processes import SECONDS, command, finish, is_free, local, sandbox, start_command, until
+from support.ports import is_free
+from support.process.processes import SECONDS, command, finish, local, sandbox, start_command, until
 
 
 async def test_the_group_restarts_with_its_data(tmp_path: Path) -> None:

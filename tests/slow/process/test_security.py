@@ -22,7 +22,8 @@ from orderbook.server.local_group import LocalGroup, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.certificates import Issued, issue_peer, new_authority
 from support.client.json_api import ApiClient
-from support.process.processes import SECONDS, STABLE_LEADER, finish, free_ports, start_command
+from support.ports import free_ports
+from support.process.processes import SECONDS, STABLE_LEADER, finish, start_command
 from support.server.tokens import Minter
 
 PAIR = "ETH/USDC"

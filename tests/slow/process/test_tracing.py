@@ -20,8 +20,9 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from orderbook import AsyncClient
 from orderbook.server.endpoints import Endpoints
 from orderbook.server.open_telemetry import OpenTelemetryTracer
+from support.ports import free_ports
 from support.process.collectors import CollectedSpan, collecting
-from support.process.processes import KEY, SECONDS, STABLE_LEADER, command, free_ports, running_group, until
+from support.process.processes import KEY, SECONDS, STABLE_LEADER, command, running_group, until
 
 PAIR = "ETH/USDC"
 TRACE = "0af7651916cd43dd8448eb211c80319c"

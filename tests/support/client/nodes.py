@@ -18,6 +18,7 @@ from raftgroup import Group, Network, ReplicaOptions
 from raftgroup.network.http_server import HttpServer
 from raftgroup.storage import StoreOptions
 from support.network.members import NETWORK
+from support.ports import free_ports
 
 PAIR = "ETH/USDC"
 NAMES = ("ada", "bea", "cyd")
@@ -40,6 +41,7 @@ class Nodes:
         self.groups: dict[str, Group] = {}
         self.urls: dict[str, str] = {}
         self._root = root
+        self._ports = {name: free_ports(1) for name in NAMES}
         self._running: dict[str, AsyncExitStack] = {}
         self._clients: list[AsyncClient] = []
 
@@ -76,7 +78,7 @@ class Nodes:
         stack.push_async_callback(server.close)
         stack.callback(sockets.close)
         stack.callback(feeds.close)
-        await server.start("127.0.0.1", int(self.urls.get(name, ":0").rpartition(":")[2]))  # the same after a restart
+        await server.start("127.0.0.1", self._ports[name])
         self.urls[name] = server.url
 
     async def stop(self, name: str) -> None:

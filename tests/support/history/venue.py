@@ -30,7 +30,7 @@ from raftgroup.groups.member import GroupMember
 from support.client.json_api import ApiClient, HistoryClient
 from support.faults.bucket import FaultyBucket
 from support.groups.members import PAIR, SECONDS, Members
-from support.process.processes import free_ports
+from support.ports import free_ports
 from support.server.http_client import CheckedClient
 from support.server.tokens import Minter
 from support.waiting import until

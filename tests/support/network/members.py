@@ -13,6 +13,7 @@ from raftgroup.network.messages import NEWEST_VERSION, OLDEST_VERSION
 from raftgroup.network.peers import Peers
 from raftgroup.network.types import NetworkOptions
 from support import waiting
+from support.ports import free_ports
 
 QUICK = NetworkOptions(
     ping_every=0.5,
@@ -69,7 +70,7 @@ class Members:
         network: str = NETWORK,
         group: bytes | None = GROUP,
         key: bytes = KEY,
-        port: int = 0,
+        port: int | None = None,
         versions: tuple[int, int] = (OLDEST_VERSION, NEWEST_VERSION),
         advertise: str | None = None,
         machine: str = "",
@@ -79,7 +80,7 @@ class Members:
         if group is not None:
             member.open(group, key)
         self.all.append(member)
-        await member.peers.start("127.0.0.1", port, advertise)
+        await member.peers.start("127.0.0.1", port or free_ports(1), advertise)
         return member
 
     async def stop(self, member: Member) -> None:

@@ -18,7 +18,7 @@ import aiohttp
 import yaml
 
 from support.observability.rules import PROMETHEUS, RULE_FILES
-from support.process.processes import free_ports
+from support.ports import free_ports
 
 
 class Target(NamedTuple):

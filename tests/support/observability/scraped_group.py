@@ -27,8 +27,9 @@ from orderbook_operator.policy.actions import EvictPod
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.client.json_api import ApiClient
 from support.observability.prometheus_server import Prometheus, Target, running_prometheus
+from support.ports import free_ports
 from support.process.archive_variables import archiving_to, starting_from
-from support.process.processes import SECONDS, STABLE_LEADER, end_group, finish, free_ports, raise_it, start_command
+from support.process.processes import SECONDS, STABLE_LEADER, end_group, finish, raise_it, start_command
 from support.waiting import until
 
 PAIRS = ("ETH/USDC", "BTC/USDC")

@@ -20,7 +20,8 @@ from botocore.exceptions import BotoCoreError, ClientError
 from yarl import URL
 
 from raftgroup.network.addresses import join_address
-from support.process.processes import SECONDS, free_ports
+from support.ports import free_ports
+from support.process.processes import SECONDS
 
 BUCKET = "backups"
 KEY_ID, SECRET = "archiver", "the-secret-of-the-tests"

@@ -19,7 +19,7 @@ import pytest
 
 from raftgroup.network.addresses import join_address
 from raftgroup.network.certificates import issue_server, new_authority
-from support.process.processes import free_ports
+from support.ports import free_ports
 
 SECONDS = 100.0
 DAY = 86_400

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import atexit
 import json
 import os
 import re
 import signal
-import socket
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
-from functools import cache, partial
-from itertools import cycle, islice
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -32,6 +29,7 @@ from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown
 from support import waiting
 from support.client.json_api import ApiClient
+from support.ports import free_ports
 
 
 def path_with(folder: str) -> str:
@@ -53,8 +51,6 @@ LIKE_MACOS = {**ENVIRONMENT, "PYTHONPATH": path_with("like_macos")}
 LIKE_WINDOWS = {"PYTHONPATH": path_with("like_windows")}
 ORDERBOOK = (sys.executable, "-m", "orderbook")
 BATCH = 50
-PORTS = range(20_000, 32_000)  # below the ephemeral ports
-PORTS_PER_PROCESS = 200
 
 until = partial(waiting.until, seconds=SECONDS, every=0.02)
 
@@ -271,36 +267,6 @@ async def _announced(arguments: Iterable[object], program: Iterable[object]) -> 
         with suppress(ProcessLookupError):
             running.process.send_signal(signal.SIGINT)
         running.ended = await finish(running.process)
-
-
-def free_ports(count: int) -> int:
-    """Return the first of ``count`` consecutive free ports, which no parallel test will take."""
-    while True:
-        ports = list(islice(_own_ports(), count))
-        if ports == sorted(ports) and all(map(is_free, ports)):
-            return ports[0]
-
-
-@cache
-def _own_ports() -> Iterator[int]:
-    """Claim a range of TCP ports for this process, and cycle through it. Its first UDP port serves as the lock."""
-    lock = socket.socket(type=socket.SOCK_DGRAM)
-    atexit.register(lock.close)
-    for first in PORTS[::PORTS_PER_PROCESS]:
-        with suppress(OSError):
-            lock.bind(("127.0.0.1", first))
-            return cycle(range(first, first + PORTS_PER_PROCESS))
-    raise AssertionError(f"other test processes have claimed all ports in {PORTS}")
-
-
-def is_free(port: int) -> bool:
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-        return True
 
 
 def json_lines(text: str) -> list[dict[str, Any]]:

@@ -22,7 +22,8 @@ from orderbook.server.local_group import LocalGroup, NodeProcess, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.client.json_api import ApiClient
 from support.network.relay import Gate, Relay
-from support.process.processes import ENVIRONMENT, SECONDS, Running, end_group, free_ports, raise_it
+from support.ports import free_ports
+from support.process.processes import ENVIRONMENT, SECONDS, Running, end_group, raise_it
 
 Link = tuple[str, str]  # from node, to node
 

@@ -11,8 +11,9 @@ from orderbook import AsyncClient
 from orderbook.server import local_tls
 from orderbook.server.local_group import LocalGroup, last_lines
 from raftgroup.asyncio_runtime import AsyncioRuntime
+from support.ports import free_ports
 from support.process.archive_variables import archiving_to, starting_from
-from support.process.processes import ENVIRONMENT, SECONDS, end_group, free_ports, raise_it
+from support.process.processes import ENVIRONMENT, SECONDS, end_group, raise_it
 from support.server.tokens import AUDIENCE, Minter
 
 PAIR = "ETH/USDC"

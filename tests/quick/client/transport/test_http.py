@@ -11,7 +11,7 @@ from pathlib import Path
 import aiohttp
 import pytest
 from aiohttp import web
-from aiohttp.test_utils import TestServer, unused_port
+from aiohttp.test_utils import TestServer
 
 from orderbook import AsyncClient
 from orderbook.client.credentials import ClientCredentials
@@ -19,6 +19,7 @@ from orderbook.client.errors import ApiRejected, Unreachable
 from orderbook.client.transport.http import KEY_HEADER, HttpConnection
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
+from support.ports import free_ports
 
 
 def failed(error: BaseException) -> None:
@@ -34,7 +35,7 @@ class FakeNode:
         self.got: list[tuple[str, str, str | None]] = []
         application = web.Application()
         application.router.add_route("*", "/{path:.*}", self._answer)
-        self._server = TestServer(application)
+        self._server = TestServer(application, port=free_ports(1))
 
     async def start(self) -> None:
         await self._server.start_server()
@@ -95,7 +96,7 @@ async def nodes() -> AsyncIterator[Callable[..., object]]:
         for node in nodes:
             await node.start()
             started.append(node)
-        addresses = [f"http://127.0.0.1:{unused_port()}" for _ in range(down)] + [node.url for node in nodes]
+        addresses = [f"http://127.0.0.1:{free_ports(1)}" for _ in range(down)] + [node.url for node in nodes]
         runtime = AsyncioRuntime(failed)
         return HttpConnection(runtime, session, addresses, timeout=timeout, attempt_timeout=attempt_timeout)
 
@@ -203,7 +204,7 @@ async def test_the_error_of_unreachable_nodes_is_the_same_in_all_processes() -> 
     """The operator writes it to Events and to the status. A memory address would differ in each process."""
     async with aiohttp.ClientSession() as session:
         credentials = ClientCredentials(tls=ssl.create_default_context())
-        address = f"https://127.0.0.1:{unused_port()}"
+        address = f"https://127.0.0.1:{free_ports(1)}"
         client = HttpConnection(AsyncioRuntime(failed), session, [address], credentials, timeout=0.0)
         with pytest.raises(Unreachable) as raised:
             await read(client)
