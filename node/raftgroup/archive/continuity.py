@@ -45,7 +45,7 @@ class Diverged(ArchiveError):
         super().__init__(
             Reason.FENCED,
             f"the archive {url} has entries that this group lacks (index {cut.index}, {time_text(cut.time_ms)}), so "
-            f"its volumes were restored or copied. If another group with these volumes still trades, delete this "
+            f"its volumes were restored or copied. If another group with these volumes still runs, delete this "
             f"one. Otherwise replace it with a new group that is restored from {url}",
         )
 

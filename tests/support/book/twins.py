@@ -165,6 +165,8 @@ class Twins:
         if levels and self._random.random() < 0.3:
             quantity = sum(level[1] for level in levels) + self._random.choice((0, 1, 1, 1, 3))
             command = PlaceOrder(Order(None, PAIR, side, levels[-1][0], quantity, time_in_force=TimeInForce.FOK))
+        elif levels and self._random.random() < 0.1:
+            command = PlaceOrder(Order(None, PAIR, side, levels[0][0], 1, post_only=True))
         stops = [id for world in self._worlds for id in world.orders(OrderStatus.WAITING)]
         if stops and self._random.random() < 0.2:
             id = self._random.choice(stops)
