@@ -178,17 +178,24 @@ class OrderBook:
 
         They only add restrictions. A suspension or a freeze that has ended since ``earlier`` stays in force there. A
         closed name whose account ``earlier`` lacks is closed there too, so that another person cannot get the name.
+
+        If ``earlier`` still has the account, it may have balances and orders, and cannot be closed. Its holder then
+        loses access by a revocation and a suspension. A freeze would keep the wallet from repeating the last payout.
         """
         book, old = self._book, earlier._book
+        closed = sorted(name for name, each in book.traders.items() if each.is_closed and not earlier.is_closed(name))
+        reopened = [name for name in closed if old.trader_named(name).has_account]
         revoked = [name for name, since in book.revocations.by_name.items() if since > old.revocations.valid_from(name)]
-        commands: list[Restriction] = [Revoke(name) for name in sorted(revoked)]
+        commands: list[Restriction] = [Revoke(name) for name in sorted({*revoked, *reopened})]
         for trader, suspension in sorted(book.suspensions.by_trader.items()):
             adds_freeze = suspension.freeze_withdrawals and not old.suspensions.is_frozen(trader)
             if adds_freeze or trader not in old.suspensions.by_trader:
                 commands.append(Suspend(trader, reason=suspension.reason, freeze_withdrawals=adds_freeze))
-        for name in sorted(name for name, trader in book.traders.items() if trader.is_closed):
-            if not old.trader_named(name).has_account and not earlier.is_closed(name):
+        for name in closed:
+            if not old.trader_named(name).has_account:
                 commands += [OpenAccount(name), CloseAccount(name)]
+            elif name not in book.suspensions.by_trader and name not in old.suspensions.by_trader:
+                commands.append(Suspend(name, reason="the account was closed before a restore"))
         return commands
 
     def query(self, query: Any) -> Any:

@@ -124,7 +124,19 @@ def test_the_owner_of_a_mailbox_is_woken_when_its_account_is_closed():
 
 def test_a_restore_does_not_free_the_name_of_an_account_that_was_opened_and_closed_later():
     market = with_closed_bob()
-    market.do(book.OpenAccount("carol"))
     earlier = restored(market.machine)
-    market.do(book.CloseAccount("carol"), book.OpenAccount("dan"), book.CloseAccount("dan"))
+    market.do(book.OpenAccount("dan"), book.CloseAccount("dan"))
     assert market.machine.lost_restrictions(earlier) == [book.OpenAccount("dan"), book.CloseAccount("dan")]
+
+
+def test_an_account_that_a_restore_opens_again_has_no_access_but_its_last_payout_can_be_repeated():
+    market = RestartingMarket(assets={"ETH": 0, "USDC": 0})
+    market.do(book.Deposit("in", 1, "carol", "USDC", 1))
+    earlier = restored(market.machine)
+    payout = book.RequestWithdrawal("out", 1, "carol", "USDC", 1), book.SettleWithdrawal("out")
+    market.do(*payout, book.CloseAccount("carol"))
+    restrictions, market.machine = market.machine.lost_restrictions(earlier), earlier
+    market.do(*restrictions)
+    assert market.machine.revocations.valid_from("carol") > 0
+    assert market.buy(1, 1, at=1, trader="carol") == ["rejected 1 trader_suspended"]
+    assert reasons(market, *payout, book.CloseAccount("carol")) == []
