@@ -29,6 +29,7 @@ from raftgroup.archive.continuity import Diverged, record_cut, require_continuat
 from raftgroup.archive.fences import Fence, Fenced, claim, create_fence, read_fence, succeed
 from raftgroup.archive.objects import CutName, Damaged, Log, branch_name, encode, public_key_of
 from raftgroup.archive.reader import Archive, incarnations_in
+from raftgroup.archive.takeover import refuse_if_copy
 from raftgroup.groups.lifecycle.recovery import RecoveryRefused
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica.replica import Replica
@@ -91,9 +92,14 @@ class Ownership:
 
     async def _claim(self, replica: Replica, old: Branch | None) -> None:
         bucket = self._bucket
-        if old is not None and await incarnations_in(bucket):
-            message = f"the archive is at {old.url}, and can't move to {bucket.url}, which is not empty"
-            raise ArchiveError(Reason.FOREIGN, message)
+        if (old is not None or replica.state.archive.abandoned_cut) and await incarnations_in(bucket):
+            # If these volumes are from before a move, the archive of this very group may continue there.
+            await self.stop_if_diverged(replica, Branch(_own(replica), bucket.url, self.public_key))
+            raise ArchiveError(
+                Reason.FOREIGN,
+                f"the archive can't move to {bucket.url}, which is not empty. If this group was started from a backup "
+                "of its volumes, replace it with a new group that is restored from there. Otherwise use an unused URL",
+            )
         new = Branch(await claim(bucket, _own(replica), await self._predecessors(replica)), bucket.url, self.public_key)
         if old is not None:
             new = replace(new, parent_url=old.url, parent_key=old.public_key, has_moved=True)
@@ -149,10 +155,8 @@ class Ownership:
         bucket = self.archive_of(branch).bucket
         if (found := await read_fence(bucket, branch.number)) is None:
             return
-        await _catch_up(replica)
-        archive, fenced = replica.state.archive, Fenced(bucket, branch.number, found)
-        following = archive.next_branch
-        if archive.branch != branch or (following and found == Fence(following.incarnation, following.url)):
+        fenced = Fenced(bucket, branch.number, found)
+        if await _is_leaving(replica, branch, found):
             raise GroupError(str(fenced))
         raise await _demote(replica, fenced)
 
@@ -199,7 +203,8 @@ class Ownership:
         branch = replica.state.archive.branch
         if branch is not None and _is_open(replica, branch):  # otherwise the opening looks for the fence
             bucket = self.archive_of(branch).bucket
-            if (found := await read_fence(bucket, branch.number)) is not None:
+            found = await read_fence(bucket, branch.number)
+            if found is not None and not await _is_leaving(replica, branch, found):
                 raise Fenced(bucket, branch.number, found, "; delete it only if this successor has never started")
             await self._require_continuation(replica, branch)
         await propose(replica, EntryType.UNDEMOTE, b"", principal, issued)
@@ -216,11 +221,11 @@ class Ownership:
                 branch = Branch(own, self._bucket.url, self.public_key)
             archive = self.archive_of(branch)
             if not force:
-                await _require_last_entry(archive, replica)  # so that most refusals leave no fence behind
+                await _require_whole_archive(archive, replica)  # so that most refusals leave no fence behind
             if not branch.number:
                 await claim(archive.bucket, successor.hex(), predecessors)
             await succeed(archive.bucket, branch.number, successor.hex(), predecessors)
-            await _require_last_entry(archive, replica)
+            await _require_whole_archive(archive, replica)
         except Fenced as fenced:
             raise RecoveryRefused(f"{fenced}; use this successor, or supersede it with a restore") from fenced
         except ArchiveError as error:
@@ -296,16 +301,25 @@ async def _catch_up(replica: Replica) -> ArchiveState:
     return replica.state.archive
 
 
+async def _is_leaving(replica: Replica, branch: Branch, fence: Fence) -> bool:
+    """Return whether the group has left ``branch``, or has written its ``fence`` itself to move to another URL."""
+    archive = await _catch_up(replica)
+    following = archive.next_branch
+    return archive.branch != branch or (following is not None and fence == Fence(following.incarnation, following.url))
+
+
 async def _demote(replica: Replica, cause: ArchiveError) -> ArchiveError:
     await propose(replica, EntryType.DEMOTE, msgpack.packb(str(cause)))
     return cause
 
 
-async def _require_last_entry(archive: Archive, replica: Replica) -> None:
+async def _require_whole_archive(archive: Archive, replica: Replica) -> None:
     """Raise ArchiveError unless the log of this member contains the last entry of the archive.
 
     The contents are compared, because a log from a restored volume can have another entry with this index and term.
+    A replica of the bucket does not count, because the other members neither write to it nor see its fence.
     """
+    await refuse_if_copy(archive)
     try:
         logs = (await archive.catalog()).logs
     except ArchiveError as error:

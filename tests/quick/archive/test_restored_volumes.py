@@ -223,12 +223,52 @@ async def test_an_unsigned_object_after_the_position_does_not_stop_a_group(sites
 
 
 @on_sites
-async def test_a_group_does_not_take_its_own_objects_at_an_abandoned_url_for_another_history(sites):
+async def test_a_group_does_not_return_to_an_abandoned_url_or_take_its_objects_there_for_another_history(sites):
     site = await sites.begin()
     await site.add_safely(1, 2)
     await abandon(site.group.replica, "memory://a", "admin")
+    assert "is not empty" in str(await eventually(lambda: site.archiver.problem))
+    site.configure("b")
     await site.add_safely(4)
-    assert await restored_total(sites) == 7
+    site.configure("a")
+    assert "is not empty" in str(await eventually(lambda: site.archiver.problem))
+    await site.add_safely(8)
+
+
+async def backup_from_before_an_abandoned_url(sites):
+    """Return volumes that have the URL "a". Their group has since abandoned it, and has archived the total 3 at "b"."""
+    old, volumes = await group_and_backup(sites)
+    sites.bucket_at("a").failure_rate = 1.0
+    old.configure("b")
+    await abandon(old.group.replica, "memory://a", "admin")
+    await old.add_safely(2)
+    await old.stop()
+    return volumes
+
+
+@on_sites
+async def test_a_backup_from_before_an_abandoned_url_stops_because_of_the_entries_at_its_new_url(sites):
+    volumes = await backup_from_before_an_abandoned_url(sites)
+    sites.bucket_at("a").failure_rate = 0.0  # this URL has no fence, and no later entry
+    restored = await sites.start_from(volumes, "b")
+    await assert_fenced(restored)
+    assert "restored from memory://b" in restored.archive.demotion.fence
+
+
+@on_sites
+async def test_a_backup_that_abandons_its_url_again_writes_no_second_history_at_the_new_one(sites):
+    volumes, new = await backup_from_before_an_abandoned_url(sites), sites.bucket_at("b")
+    objects, new.failure_rate = dict(new.objects), 1.0
+    restored = await sites.start_from(volumes, "b")
+    for _ in range(10):  # its cuts pass the end of the archive
+        await restored.add(100)
+        await asyncio.sleep(1.5)
+    await abandon(restored.group.replica, "memory://a", "admin")
+    new.failure_rate = 0.0
+    with pytest.raises(TimeoutError):
+        await restored.add_safely(100, timeout=10)
+    assert "is not empty" in str(restored.archiver.problem)
+    assert new.objects == objects
 
 
 @on_sites

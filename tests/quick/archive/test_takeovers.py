@@ -307,6 +307,20 @@ async def test_a_survivor_that_lacks_the_end_of_the_archive_is_refused_unless_fo
 
 
 @on_sites
+async def test_a_recovery_through_another_store_with_the_same_url_must_be_forced(sites):
+    site = await sites.begin(size=3)
+    await site.add_safely(1)
+    await site.lose_majority()
+    sites.another_way_to("a", "replica").store_name = "store.west"
+    site.configure("replica", only=0)
+    with pytest.raises(RecoveryRefused, match="may be a replica"):
+        await site.recover()
+    assert FENCE not in sites.bucket_at("a").objects
+    await site.recover(force=True)
+    assert "may be a replica" in site.archive.forced
+
+
+@on_sites
 async def test_a_recovery_obeys_the_fence_of_a_restore_even_if_forced(sites):
     site = await sites.begin(size=3)
     await site.add_safely(1)
@@ -364,6 +378,20 @@ async def test_a_group_can_change_its_url_and_key_before_it_has_opened_its_branc
     await (await site.online()).add_safely(2)
     assert site.archive.position.url == "memory://c"
     assert b"memory://c" in sites.bucket_at("b").objects["fences/000002"]
+
+
+@on_sites
+async def test_a_demotion_can_end_while_the_group_has_fenced_its_own_archive_for_a_move(sites):
+    site = await sites.begin()
+    await site.add_safely(1)
+    await site.archiver.demote("admin")
+    sites.bucket_at("a").longest_delay = 1.0
+    site.configure("b")
+    await eventually(lambda: FENCE in sites.bucket_at("a").objects)
+    assert site.archive.next_branch is not None
+    await site.archiver.undemote("admin")
+    await site.add_safely(2)
+    assert site.archive.position.url == "memory://b"
 
 
 @on_sites
