@@ -42,7 +42,7 @@ class _Problem(responses.ArchiveProblem):
 class _Archive(responses.GroupArchive):
     problem: _Problem | None
 
-    def observed(self) -> ObservedArchive:
+    def observed(self, is_comparing: bool = False) -> ObservedArchive:
         return ObservedArchive(
             url=self.url,
             interval=self.interval,
@@ -55,6 +55,7 @@ class _Archive(responses.GroupArchive):
             public_key=(self.public_key or "")[:64],
             moving_to=_cut(self.moving_to),
             last_hole=_cut(self.last_hole),
+            is_comparing=is_comparing,
         )
 
 
@@ -128,6 +129,7 @@ def parse_group(document: Mapping[str, Any]) -> ObservedGroup:
     known = {member.member for member in members}
     unassigned = (Member(node.name, int(node.id)) for node in status.unassigned_nodes)
     demotion = status.demotion
+    is_comparing = status.safe_index == 0 and demotion is None  # nothing is ever safe in a demoted group
     return ObservedGroup(
         leader=Member(status.name, int(status.id)),
         term=status.term,
@@ -139,7 +141,7 @@ def parse_group(document: Mapping[str, Any]) -> ObservedGroup:
         unassigned_nodes=tuple(node for node in unassigned if node not in known),
         transferee=status.transferring_to or "",
         version=status.version,
-        archive=status.archive.observed() if status.archive else None,
+        archive=status.archive.observed(is_comparing) if status.archive else None,
         origin=status.origin.observed() if status.origin else None,
         demotion=Demotion(demotion.token[:64], demotion.is_archived, _cut(demotion.fence)) if demotion else None,
         awaits_resume=status.awaits_resume,

@@ -155,6 +155,10 @@ def _of_archive(observed: Observation) -> Iterator[Condition]:
         yield Condition.undated("Archiving", "False", found[0].reason.value, found[0].message)
     elif target := _moves_to(observed, archive):
         yield Condition.undated("Archiving", "False", "Moving", f"the archive moves from {archive.url} to {target}")
+    elif archive.index and archive.is_comparing:
+        message = f"nothing is payable until the leader has compared its log with {archive.url}"
+        cause = f"; it cannot read the archive {archive.problem}" if archive.problem else ""
+        yield Condition.undated("Archiving", "False", "Comparing", message + cause)
     elif archive.index:
         yield Condition.undated("Archiving", "True", "UpToDate", f"{archive.url} keeps up with the log")
     else:

@@ -172,6 +172,7 @@ class ObservedArchive:
     public_key      verifies the objects at ``url``; "" until the group has claimed this URL
     moving_to       a new URL that the group has claimed, until it has left the present one
     last_hole       the last damage that the group has found in its newest chain
+    is_comparing    the leader has not compared its log with the archive yet, so its volume may be from a backup
     """
 
     url: str
@@ -185,6 +186,7 @@ class ObservedArchive:
     public_key: str = ""
     moving_to: str = ""
     last_hole: str = ""
+    is_comparing: bool = False
 
 
 class Demotion(NamedTuple):

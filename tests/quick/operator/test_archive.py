@@ -12,7 +12,7 @@ from orderbook_operator import manifests
 from orderbook_operator.api.archive_settings import Archive, Bootstrap
 from orderbook_operator.api.resource import Status
 from orderbook_operator.controller import status
-from orderbook_operator.controller.answers import parse_archive
+from orderbook_operator.controller.answers import parse_archive, parse_group
 from orderbook_operator.controller.plan import Plan, plan
 from orderbook_operator.manifests.pod_template import pod_template
 from orderbook_operator.plugin.archive import archive_document, has_problem, lines
@@ -20,6 +20,7 @@ from orderbook_operator.policy.actions import DISRUPTIVE, Promote, SetDemoted
 from orderbook_operator.policy.decision import Reason
 from orderbook_operator.policy.observation import Demotion, Observation, Origin, Replay
 from raftgroup.archive.objects import public_key_of
+from support.operator import node_servers
 from support.operator.observed_groups import changed, converged, down, group, no_leader, observation, pod, spec
 from support.simulation_operator.archive_scenarios import (
     OTHER,
@@ -116,6 +117,22 @@ def test_an_archive_that_is_behind_degrades_the_group_but_leaves_it_ready(fields
     assert (found["Archiving"], found["Ready"]) == (expected, "True AllMembersUp")
     assert found["Degraded"] == ("True ArchiveBehind" if is_behind else "False Healthy")
     assert (events(observed).get("NotArchiving", ("",))[0] == "Warning") is is_behind
+
+
+DEMOTION = {"index": 70, "state_hash": "0" * 16, "token": "70-" + "0" * 16, "fence": None, "is_archived": True}
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ({"safe_index": 70}, "True UpToDate"),
+        ({"safe_index": 0}, "False Comparing"),
+        ({"safe_index": 0, "demotion": DEMOTION}, "True UpToDate"),
+    ],
+)
+def test_a_group_that_may_run_on_restored_volumes_is_not_archiving_until_it_has_read_its_archive(fields, expected):
+    archive = parse_group(node_servers.status("eth-0", 1, archive=REPORTED | {"problem": DENIED}, **fields)).archive
+    assert conditions(changed(archiving(), group(archive=archive)))["Archiving"] == expected
 
 
 def test_the_progress_of_the_archive_does_not_change_the_status():
