@@ -4,7 +4,7 @@ Feeds, and so the history, and ``archive export --audit`` all get their records 
 only on the log, so they are equal on every node and in every replay.
 
 The transfers of a wallet are left out. They are routine and can be millions, and each names its author anyway. Orders
-are left out too, unless an admin sends them for another trader: no event of an order names its sender.
+are left out too, unless an admin sends them: no event of an order names its sender, or the role of its sender.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def audited(
 ) -> Iterator[Audited]:
     """Yield the records of an entry. The changes of the group get the ordinals after those of the events."""
     senders = senders or ()
-    records = [*_changes_of_book(events, senders), *_orders_for_others(events, senders)]
+    records = [*_changes_of_book(events, senders), *_orders_of_admins(events, senders)]
     yield from sorted(records, key=itemgetter(0))
     for ordinal, change in enumerate(changes, len(events)):
         yield Audited(ordinal, *change)
@@ -91,8 +91,11 @@ def _changes_of_book(events: Sequence[RawEvent], senders: Sequence[Sender]) -> I
                 yield Audited(ordinal, principal, detail.pop("event"), detail)
 
 
-def _orders_for_others(events: Sequence[RawEvent], senders: Sequence[Sender]) -> Iterator[Audited]:
-    """Yield a record for each order that an admin has placed, amended or cancelled for another trader."""
+def _orders_of_admins(events: Sequence[RawEvent], senders: Sequence[Sender]) -> Iterator[Audited]:
+    """Yield a record for each order that an admin has placed, amended or cancelled.
+
+    That includes the orders in its own name, because an admin's token can have the name of a customer.
+    """
     if not any(role == Role.ADMIN for _, _, role in senders):
         return
     numbered = list(enumerate(events))
@@ -102,8 +105,7 @@ def _orders_for_others(events: Sequence[RawEvent], senders: Sequence[Sender]) ->
             for ordinal, event in _direct_results(list(of_command)):
                 detail = to_json(event)
                 del detail["event"]
-                if detail["trader"] != principal:
-                    yield Audited(ordinal, principal, _ORDER_EVENTS[event[KIND]], detail)
+                yield Audited(ordinal, principal, _ORDER_EVENTS[event[KIND]], detail)
 
 
 def _direct_results(events: list[tuple[int, RawEvent]]) -> list[tuple[int, RawEvent]]:

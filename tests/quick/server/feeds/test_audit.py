@@ -56,14 +56,21 @@ def test_each_order_amend_and_cancel_of_an_admin_for_another_trader_is_recorded(
     ]
 
 
-def test_own_orders_and_rejected_commands_are_not_recorded(log: LogWriter) -> None:
+def test_orders_of_a_trader_and_rejected_commands_are_not_recorded(log: LogWriter) -> None:
     of_bob = bob(PlaceOrder(bid(1)), book.AmendOrder(1, price=9), book.CancelOrder(1))
-    assert records(log, olga(PlaceOrder(bid(2, "olga")), book.CancelOrder(2), book.CancelOrder(7)), of_bob) == []
+    assert records(log, olga(book.CancelOrder(7)), of_bob) == []
 
 
 def test_no_name_is_exempt(log: LogWriter) -> None:
     assert records(log, batches("@gateway", Role.ADMIN, [PlaceOrder(bid(1, "sim-1"))])) == [
         "@gateway order_placed 1 of sim-1"
+    ]
+
+
+def test_an_admin_with_the_name_of_a_customer_is_recorded(log: LogWriter) -> None:
+    assert records(log, batches("bob", Role.ADMIN, [PlaceOrder(bid(1, "")), book.CancelOrder(1)])) == [
+        "bob order_placed 1 of bob",
+        "bob order_cancelled 1 of bob",
     ]
 
 
