@@ -41,6 +41,8 @@ SESSION_TIMEOUT_MS = 30_000
 TAKEOVER_SECONDS = 15.0  # a node waits for 10 s
 CHECK_SECONDS = 600.0
 SNAPSHOT_SECONDS = 60.0
+_AUDITED_TICKS = ("price", "old_price")
+_AUDITED_LOTS = ("quantity", "resting", "open", "old_quantity", "old_open")
 
 
 class AsyncClient(AsyncTrading):
@@ -250,6 +252,10 @@ class AsyncClient(AsyncTrading):
             if row["event"] == "transferred":
                 unit = await self._asset(detail["asset"])
                 detail |= {name: unit.times(int(detail[name])) for name in ("amount", "free", "held")}
+            elif "order_id" in detail:
+                steps = await self._steps(detail["pair"], detail.get("revision", 0))
+                for step, names in (steps.tick, _AUDITED_TICKS), (steps.lot, _AUDITED_LOTS):
+                    detail |= {name: step.times(detail[name]) for name in names if detail.get(name)}
             records.append(AuditRecord(tuple(row["sequence"]), row["time_ms"], row["principal"], row["event"], detail))
         return records
 

@@ -217,7 +217,8 @@ class Candle(Generic[Number]):
 class AuditRecord:
     """A change of the venue or the group by ``principal``, the name in a token. It is empty for the group itself.
 
-    ``detail`` has the fields of the event. Amounts of a transfer are decimals. Limits are in ticks, lots and units.
+    ``detail`` has the fields of the event. The numbers of a transfer and of an order are decimals. Limits are in
+    ticks, lots and units.
     """
 
     sequence: tuple[int, int]

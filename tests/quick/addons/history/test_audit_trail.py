@@ -72,6 +72,22 @@ async def test_feeds_and_archives_give_the_same_trail(tmp_path: Path, database: 
             assert await trail(restored) == followed
 
 
+async def test_the_orders_of_an_admin_are_shown_in_the_steps_of_their_time(tmp_path: Path, database: Database) -> None:
+    async with AsyncExitStack() as stack:
+        venue = await alone(tmp_path, stack)
+        http, nodes, credentials = venue.connection("admin")
+        async with venue.following(database), AsyncClient(nodes, credentials=credentials, http=http) as admin:
+            for tick, lot in ("0.05", "0.1"), ("2", "0.001"):
+                await admin.define_pair("SOL/EUR", tick, lot)
+                placed = await admin.place("ask", "SOL/EUR", "3", "10", trader="bob")
+                await admin.amend(placed.order_id, price="8", trader="bob")
+                await admin.halt("SOL/EUR", cancel=True)
+                await admin.delist_pair("SOL/EUR")
+            details = [record.detail for record in await admin.audit_trail(trader="bob")]
+    numbers = [(each["price"], each["quantity"], each.get("old_price")) for each in details]
+    assert numbers == [(10, 3, None), (8, 3, 10)] * 2
+
+
 async def test_a_change_of_the_members_is_read_at_once(tmp_path: Path, database: Database) -> None:
     async with AsyncExitStack() as stack:
         venue = Venue(tmp_path, stack)
