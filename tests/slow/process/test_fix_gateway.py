@@ -215,6 +215,7 @@ async def test_closing_an_account_ends_its_connection_and_its_logons(venue: Venu
     desk = await venue.client("LEAVER", leaver)
     await venue.admin.close_account(leaver)
     assert await desk.next() is None
+    await venue.counted("disconnects_total", reason="rejected_by_group")
     assert await desk.log_on(venue.port) is None
     await venue.counted("refused_logons_total", reason="rejected_by_group")
 

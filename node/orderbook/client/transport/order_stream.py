@@ -211,6 +211,7 @@ class OrderStream:
                 self._failed_attempts += 1
                 if self._refused_by_node is not None and self._failed_attempts >= len(self._addresses):
                     self.refusal, self._refused_by_node = self._refused_by_node, None
+                    self._refuse_reads()
                     self.on_refused()
             await asyncio.sleep(backoff.next())
 
@@ -283,11 +284,14 @@ class OrderStream:
         problem = self.problems[self.address] = unreadable(error, self.node_version)
         self.is_connected, self.refusal = False, _incompatible(problem)
         self._fail_all(problem)
+        self._refuse_reads()
+        self.on_refused()  # the session retries at once, and gets the refusal
+        self.refusal = None  # later requests wait for the next connection
+
+    def _refuse_reads(self) -> None:
         reads, self._reads = self._reads, {}
         for done, _ in reads.values():
             done(None, self.refusal)
-        self.on_refused()  # the session retries at once, and gets the refusal
-        self.refusal = None  # later requests wait for the next connection
 
     def _on_reply(self, reply: Reply) -> None:
         done = self._waiting.pop(reply.request, None)
