@@ -73,7 +73,7 @@ create_group() {
 # The plugin that creates the token runs in the operator's pod, so that this machine needs no Python.
 start_traders() {
   run "token=\$($kubectl -n orderbook-system exec deployment/orderbook-operator -- \\
-    kubectl-orderbook token eth -n trading --subject traders --role admin --ttl 30d)"
+    kubectl-orderbook token eth -n trading --subject traders --role trader --ttl 30d)"
   run "$trading create secret generic traders-token --from-literal=token=\"\$token\" \\
     --dry-run=client -o yaml | $trading apply -f -"
   run "sed 's/orderbook:dev/orderbook:$tag/' k8s/traders.yaml | $trading apply -f -"

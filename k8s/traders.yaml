@@ -1,12 +1,11 @@
 # Simulated traders for the group of orderbook.yaml, and the example of a program that trades from a pod. For a program
 # of your own, change the image and the command. `Client()` finds the group through the same three variables.
 #
-# The pod runs in the namespace of the group, and needs a token in a Secret. The simulated traders need the role admin,
-# because they trade under many names. Leave out --role for a program that trades under its own name.
-# If the group has a history, its audit trail gets each order of an admin; see `orderbook population --signing-key`.
+# The pod runs in the namespace of the group, and needs a token in a Secret. The token has the role trader, so the
+# program can trade only under its own name. The simulated traders share this name.
 #
 #   kubectl create secret generic traders-token -n trading \
-#     --from-literal=token="$(kubectl orderbook token eth -n trading --subject traders --role admin --ttl 30d)"
+#     --from-literal=token="$(kubectl orderbook token eth -n trading --subject traders --role trader --ttl 30d)"
 #   kubectl apply -n trading -f traders.yaml
 #
 # Replace the token in the Secret before it expires. The program reads the file again for each connection.

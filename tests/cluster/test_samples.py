@@ -20,7 +20,7 @@ async def test_the_simulated_traders_trade_from_their_pod(operator: OperatorRele
     await group.create(replicas=1)
     try:
         await group.ready(1)
-        token = await answer(group, "token", "--subject=traders", "--role=admin")
+        token = await answer(group, "token", "--subject=traders", "--role=trader")
         await operator.apply_secret("traders-token", {"token": token["token"]})
         await run("kubectl", "apply", "--namespace", group.namespace, "--filename=-", input=manifest)
         await read_until(lambda: answer(group, "fills", "ETH/USDC"), lambda found: found["fills"], "they have traded")

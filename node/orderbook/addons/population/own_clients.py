@@ -1,6 +1,6 @@
 """A client for each simulated trader, so that the group sees traders and not an administrator.
 
-The audit trail has each order that an administrator sends for another trader, so simulated traders would fill it. They
+The audit trail has each order that an administrator sends, so simulated traders would fill it. They
 get their tokens in the same way as the traders of a gateway.
 """
 

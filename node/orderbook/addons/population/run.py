@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from decimal import Decimal
 from typing import Protocol, Self
 
 from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS, Decision, Population, Quote, Terms
-from orderbook.book import Assets, Balances, CommandResult, Pairs, PlaceOrder, RejectReason, TopOfBook
+from orderbook.book import Accepted, Assets, Balances, CommandResult, Pairs, RejectReason, TopOfBook
 from orderbook.book.messages.queries import PairView
-from orderbook.client.errors import CommandRejected, NotAuthorized, OutcomeUnknown, Unavailable
+from orderbook.client.errors import CommandRejected, OutcomeUnknown, Unavailable
 from orderbook.client.trading import AsyncTrading
 
 FIRST_PRICE = 3000  # in the quote asset, for a pair without a trade or a reference price
@@ -34,11 +34,13 @@ def terms_of(pair: PairView) -> Terms:
 
 
 class Sender(Protocol):
-    """Sends the changes of a run: the client of an admin, or ``OwnClients``."""
+    """Sends the changes of a run: the client of an ``Exchange``, ``OwnClients`` or ``SharedAccount``."""
 
     async def execute_many(self, commands: Sequence[Decision], /) -> list[CommandResult[int]]: ...
 
-    async def deposit(self, trader: str, amount: Decimal, asset: str, /) -> object: ...
+    @property
+    def deposit(self) -> Callable[[str, Decimal, str], Awaitable[object]] | None:
+        """The function that credits a trader with an amount of an asset. None leaves the funds to the user."""
 
 
 class PopulationRun:
@@ -82,7 +84,7 @@ class PopulationRun:
         if not chosen:
             raise ValueError("simulated traders need a pair, and none is defined")
         run = cls(chosen, seed, size, warn)
-        if (assets := await client.query(Assets())) is not None:
+        if sender.deposit is not None and (assets := await client.query(Assets())) is not None:
             run._decimals = {asset.asset: asset.decimals for asset in assets}
             for trader in run._populations[0].traders:
                 await run._fund(client, sender, trader.name)
@@ -108,12 +110,10 @@ class PopulationRun:
             return
         commands = population.step(Quote(*(levels[0][0] if levels else None for levels in (top.bids, top.asks))))
         short_of_funds = set()
-        for command, result in zip(commands, await sender.execute_many(commands), strict=True):
+        for result in await sender.execute_many(commands):
             if (rejected := result.rejected) is None:
-                self.accepted += isinstance(command, PlaceOrder)
+                self.accepted += any(isinstance(event, Accepted) for event in result.events)
                 self.fills += len(result.fills)
-            elif rejected.reason is RejectReason.NOT_OWNER:
-                raise NotAuthorized(403, {"code": "forbidden", "message": "simulated traders need the role admin"})
             else:
                 self._note(rejected.reason, f"{population.terms.pair} rejects commands: {rejected.reason}")
                 if rejected.reason is RejectReason.INSUFFICIENT_FUNDS:
@@ -123,6 +123,8 @@ class PopulationRun:
 
     async def _fund(self, client: AsyncTrading, sender: Sender, trader: str) -> None:
         """Fill up each balance that has fallen below half."""
+        if sender.deposit is None:
+            return
         account = await client.query(Balances(trader))
         owned = {balance.asset: balance.free + balance.held for balance in account.balances}
         for asset, wanted in self._funds.items():

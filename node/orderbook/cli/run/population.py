@@ -17,6 +17,7 @@ import typer
 from orderbook.addons.gateway.access import Issuer
 from orderbook.addons.population.own_clients import MAX_CLIENTS, OwnClients
 from orderbook.addons.population.run import PopulationRun, Sender
+from orderbook.addons.population.shared_account import SharedAccount
 from orderbook.addons.population.traders import MIN_TRADERS
 from orderbook.cli.framework.connection import DEFAULT_NODES, Nodes, Timeout, run, used_credentials
 from orderbook.client.async_client import AsyncClient
@@ -39,9 +40,9 @@ def population(
 ) -> None:
     """Run simulated market makers, noise traders and a trend follower.
 
-    It needs the role admin. With accounts, it deposits money for them, so never run it on a real market. Ctrl-C stops
-    it and cancels their orders. If the group checks tokens, give it --signing-key. Otherwise it sends their orders as
-    the admin, and the audit trail has each of them.
+    With accounts, it deposits money for them, so never run it on a real market. Ctrl-C stops it and cancels their
+    orders. If the group checks tokens, they all trade in the name of the token, and with its money. To give each its
+    own name and money there, use the token of an admin together with --signing-key.
 
     Exit codes: 0 stopped, 1 rejected, 2 invalid arguments, 3 unavailable at the start, 4 failed after a deposit.
 
@@ -52,7 +53,7 @@ def population(
     async def job(client: AsyncClient) -> PopulationRun:
         await _wait_for_a_pair(client)
         if not issuer and (await client.request("GET", "/v1/group", {"consistency": "weak"}))["auth"] == "tokens":
-            return await simulate(client, client)
+            return await simulate(client, SharedAccount(client))
         async with aclosing(OwnClients(client, used_credentials(), issuer, timeout)) as own_clients:
             return await simulate(client, own_clients)
 

@@ -134,6 +134,28 @@ async def test_simulated_traders_with_a_signing_key_act_in_their_own_names(venue
     assert {role for name, role in roles.items() if name.startswith("sim-")} == {Role.WRITER}
 
 
+async def test_simulated_traders_with_the_token_of_a_trader_share_its_account(venue: Venue) -> None:
+    for asset in PAIR.split("/"):
+        deposit = {
+            "reference": f"sim-{asset}",
+            "time_ms": NOW_MS,
+            "trader": "sim",
+            "asset": asset,
+            "amount": str(2**52),
+        }
+        await venue.call("wallet", "POST deposits", deposit, 201)
+    events: list[dict[str, Any]] = []
+    venue.group.on_applied.append(lambda applied: events.extend(map(to_json, applied.events)))
+    options = ("--node", venue.http.client.make_url(""), "--token", MINTER.token("trader", "sim"))
+    result = await run_command("population", "--steps", 60, "--rate", 1000, *options)
+    assert (result.code, result.err) == (0, "")
+    assert {(event["bid_trader"], event["ask_trader"]) for event in events if event["event"] == "fill"} == {
+        ("sim", "sim")
+    }
+    assert "requested" in {event["reason"] for event in events if event["event"] == "cancelled"}
+    assert "cancelled_all" not in kinds(events), "a mass cancel would remove the orders of all simulated traders"
+
+
 async def test_a_command_asks_before_it_credits_an_unknown_name(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:
     async def command(line: str, answer: bytes = b"", role: str = "admin") -> tuple[int, str]:
         token = MINTER.header(role, "root")["Authorization"].removeprefix("Bearer ")
