@@ -19,7 +19,7 @@ from sqlalchemy import Column, Connection, Dialect, Engine, Index, Table, exc
 from sqlalchemy.dialects import postgresql, sqlite
 
 from orderbook.addons.history.records import AuditRecord, Order, Position, Trade, Transfer
-from orderbook.addons.history.volume import LARGE_LOG_BYTES, Space
+from orderbook.addons.history.volume import Space
 from orderbook.installation import missing_extra
 from orderbook.protocol.candles import Candle
 
@@ -284,7 +284,7 @@ class Database:
         """Shrink SQLite's log if it is large, and limit the growth of the file in the next transaction."""
         connection.connection.set_progress_handler(None, 0)  # the deadline of an earlier read
         space = _measure(connection, file)
-        if space.needs_empty_log or (space.log > LARGE_LOG_BYTES and time.monotonic() >= self._truncate_at):
+        if space.needs_empty_log or (space.has_large_log and time.monotonic() >= self._truncate_at):
             if not _truncate_log(connection):
                 self._truncate_at = time.monotonic() + TRUNCATE_PAUSE_SECONDS
             space = _measure(connection, file)

@@ -11,7 +11,6 @@ from __future__ import annotations
 from typing import NamedTuple
 
 RESERVE_BYTES = 128 << 20
-LARGE_LOG_BYTES = 32 << 20  # without a long read, the log stays near 4 MiB
 
 
 class Space(NamedTuple):
@@ -37,6 +36,11 @@ class Space(NamedTuple):
     def free(self) -> int:
         """The room for new rows."""
         return self.free_pages + max(0, self.spare - self.reserve)
+
+    @property
+    def has_large_log(self) -> bool:
+        """Whether the log takes room that new rows may need. Without a long read, it stays near 4 MiB."""
+        return self.log > self.reserve // 4
 
     @property
     def needs_empty_log(self) -> bool:

@@ -79,8 +79,20 @@ async def test_a_long_read_cannot_fill_the_volume_for_good(file: Path) -> None:
         await database.write(add_rows, 1000)
 
 
+async def test_the_log_of_a_long_read_gives_its_room_back_to_new_rows(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("orderbook.addons.history.database.TRUNCATE_SECONDS", 0)
+    monkeypatch.setattr("orderbook.addons.history.database.TRUNCATE_PAUSE_SECONDS", 0)
+    with closing(Database(str(file))) as database:
+        await database.write(add_rows)
+        with long_read(file), pytest.raises(DatabaseFull):
+            await fill(database)
+        await database.write(add_rows, 1000)
+
+
 async def test_the_log_shrinks_after_a_long_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("orderbook.addons.history.database.LARGE_LOG_BYTES", MIB)
+    monkeypatch.setattr("orderbook.addons.history.volume.RESERVE_BYTES", 4 * MIB)
     monkeypatch.setattr("orderbook.addons.history.database.TRUNCATE_PAUSE_SECONDS", 0)
     file, log = tmp_path / "history.sqlite", tmp_path / "history.sqlite-wal"
     with closing(Database(str(file))) as database:
