@@ -96,7 +96,6 @@ class Wallet:
         self._incarnation = ""  # in memory only: a restart is treated like a takeover
         self._sent = 0  # this incarnation has the records up to this number
         self._mark = (0, 0)  # a log index, and the number that is safe when this index is
-        self._now_ms = 0  # the log time in the group's last status
         self._decimals: dict[str, int] = {}  # by asset
 
     # --- for the venue's staff ----------------------------------------------------------------------------------------
@@ -172,12 +171,13 @@ class Wallet:
     async def _status(self, client: AsyncClient) -> Any:
         """Return the status of an active group of this wallet's venue. A new journal adopts the first venue."""
         status = await client.status(consistency="strong")
-        if status.safe_index == 0:
-            raise WrongGroup(f"{status.incarnation} is demoted, a standby or a copy, or has archived nothing yet")
+        if not status.incarnation:
+            raise WrongGroup("the node is a standby; check the addresses")
+        if status.demotion or (status.origin and status.origin.mode == "inspect"):
+            raise WrongGroup(f"{status.incarnation} is {'demoted' if status.demotion else 'a copy for inspection'}")
         self._sql("UPDATE venue SET id = ? WHERE id = ''", [status.venue_id])
         if (own := self._sql("SELECT id FROM venue").fetchone()["id"]) != status.venue_id:
             raise WrongGroup(f"the journal belongs to the venue {own}, not to {status.venue_id}; check the addresses")
-        self._now_ms = status.log_time_ms
         return status
 
     def _go_back(self, number: int) -> None:
@@ -258,7 +258,7 @@ class Wallet:
         """Count by the time of the decision, because the sender of a request chooses the time of the request."""
         condition = "decision = 'pay' AND json_extract(content, '$[0]') = ? AND decided_ms > ?"
         query = f"SELECT content FROM journal WHERE {condition}"
-        payouts = [json.loads(row["content"]) for row in self._sql(query, [request.trader, self._now_ms - DAY_MS])]
+        payouts = [json.loads(row["content"]) for row in self._sql(query, [request.trader, now_ms() - DAY_MS])]
         return sum((Decimal(amount) for _, amount, asset in payouts if asset == request.asset), Decimal(0))
 
     # --- the journal --------------------------------------------------------------------------------------------------
@@ -284,7 +284,7 @@ class Wallet:
         """Add a record unless its reference has one. Return False if that one is of another transfer."""
         transfer = [reference, type, time_ms, json.dumps(content)]
         insert = "INSERT OR IGNORE INTO journal (reference, type, time_ms, content, reason, decision, decided_ms)"
-        self._sql(f"{insert} VALUES (?, ?, ?, ?, ?, ?, ?)", [*transfer, reason, decision, self._now_ms])
+        self._sql(f"{insert} VALUES (?, ?, ?, ?, ?, ?, ?)", [*transfer, reason, decision, now_ms()])
         query = "SELECT 1 FROM journal WHERE (reference, type, time_ms, content) = (?, ?, ?, ?)"
         return bool(self._sql(query, transfer).fetchall())
 
@@ -336,6 +336,10 @@ class Wallet:
             if is_all:
                 return None
         return await client.deposit(trader, amount, asset, reference=reference, time_ms=time_ms)
+
+
+def now_ms() -> int:
+    return time.time_ns() // 1_000_000
 
 
 def content_of(request: Request) -> list[str]:
@@ -445,9 +449,9 @@ def main() -> None:
         command = commands.add_parser(name, help=text)
         for argument in arguments.split():
             command.add_argument(argument)
-    given, now_ms = parser.parse_args(), time.time_ns() // 1_000_000
+    given = parser.parse_args()
     logging.basicConfig(level=logging.INFO, format="%(message)s")
-    if given.command in ("list", "approve", "void", "dismiss") and not os.path.exists("wallet.sqlite"):
+    if given.command != "run" and not os.path.exists("wallet.sqlite"):
         sys.exit("Error: this directory has no wallet.sqlite; run the command in the directory of the wallet")
     bank = PlayBank(open_database("bank.sqlite"))
     wallet = Wallet(open_database("wallet.sqlite"), bank)
@@ -456,10 +460,10 @@ def main() -> None:
         if given.command == "run":
             asyncio.run(run(wallet, nodes))
         elif given.command == "pay-in":
-            bank.add(Payment(given.id, now_ms, given.trader, given.amount, given.asset), "in")
+            bank.add(Payment(given.id, now_ms(), given.trader, given.amount, given.asset), "in")
         elif given.command == "move":
             movement = (given.sender, given.receiver, given.amount, given.asset)
-            wallet.move(given.reference, now_ms, [movement], given.reason)
+            wallet.move(given.reference, now_ms(), [movement], given.reason)
         elif given.command == "dismiss":
             wallet.dismiss(given.reference)
         else:

@@ -9,6 +9,7 @@ from decimal import Decimal
 from itertools import count
 from pathlib import Path
 from sqlite3 import Connection
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -338,8 +339,8 @@ async def test_a_payment_that_is_too_old_needs_a_person(venue: Venue) -> None:
 
 async def test_a_payment_whose_reference_is_taken_is_not_dropped(venue: Venue) -> None:
     await venue.credit("1", 100)
-    await venue.request("bank:2", 1)
-    await venue.step()
+    await venue.credit("2", 1)
+    venue.database.execute("DELETE FROM payments")  # the bank uses an id again
     assert (await venue.credit("2", 5)).problems == {"bank:2": CONFLICT}
     assert [payment.id for payment in await venue.bank.incoming()] == ["2"]
 
@@ -354,6 +355,29 @@ async def test_it_leaves_a_demoted_group(venue: Venue) -> None:
     venue.take_over()
     assert not (await venue.step()).problems
     assert await venue.balance() == (100, 0)
+
+
+@pytest.mark.parametrize("kind", ["standby", "copy"])
+async def test_it_does_nothing_for_a_standby_or_a_copy(venue: Venue, kind: str) -> None:
+    if kind == "standby":
+        venue.client.group.name = ""
+    else:
+        venue.client.group.origin = SimpleNamespace(mode="inspect")
+    with pytest.raises(WrongGroup, match=kind):
+        await venue.credit("1", 100)
+    assert await venue.balance() == (0, 0)
+
+
+async def test_only_payouts_wait_for_a_node_that_started_without_its_archive(venue: Venue) -> None:
+    await venue.credit("1", 100)
+    await venue.request("own", 10)
+    await venue.request("thief", 60)
+    venue.client.group.has_seen_archive = False
+    assert await venue.states() == {"own": "undecided", "thief": "undecided"}
+    await venue.wallet.void(venue.client, "thief")
+    with pytest.raises(TimeoutError, match="own is not payable"):
+        await venue.credit("2", 5)
+    assert (venue.payouts(), await venue.balance()) == ([], (95, 10))
 
 
 @pytest.mark.parametrize("awaits_resume", [False, True])
@@ -445,7 +469,11 @@ async def test_a_void_that_arrives_while_the_policy_decides_wins(venue: Venue) -
     assert (venue.payouts(), await venue.balance()) == ([], (100, 0))
 
 
-async def test_requests_above_the_daily_limit_wait_for_a_review_or_the_next_day(venue: Venue) -> None:
+async def test_requests_above_the_daily_limit_wait_for_a_review_or_the_next_day(
+    venue: Venue, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Log time stands still, as in an idle group."""
+    monkeypatch.setattr(example, "now_ms", lambda: START_MS)
     venue.policy = example.daily_limit
     await venue.client.define_asset("ETH")
     await venue.client.define_asset("BTC")
@@ -460,10 +488,10 @@ async def test_requests_above_the_daily_limit_wait_for_a_review_or_the_next_day(
     assert await venue.step() == Report("a", False, {})
     assert await venue.states() == dict.fromkeys(["BTC", "b", "d", "large"], "undecided")
     await venue.wallet.approve(venue.client, "b")
-    await venue.client.sleep(DAY_MS / 1000 - 1)
+    monkeypatch.setattr(example, "now_ms", lambda: START_MS + DAY_MS - 1)
     await venue.step()
     assert list(await venue.states()) == ["BTC", "d", "large"]
-    await venue.client.sleep(1)
+    monkeypatch.setattr(example, "now_ms", lambda: START_MS + DAY_MS)
     await venue.step()
     assert list(await venue.states()) == ["BTC", "large"]
 
@@ -497,10 +525,11 @@ async def test_it_does_not_pay_a_request_that_was_voided_without_it(
     assert (venue.payouts(), await venue.balance()) == ([], (100, 0))
 
 
-def test_the_commands_of_the_staff_need_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("command", ["void w", "move m alice bob 1 USDC why", "pay-in 1 alice 1 USDC"])
+def test_only_run_creates_a_journal(command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A void in a new journal would look successful, and the real wallet would pay the request."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sys, "argv", ["wallet.py", "void", "w"])
+    monkeypatch.setattr(sys, "argv", ["wallet.py", *command.split()])
     with pytest.raises(SystemExit, match=r"this directory has no wallet\.sqlite"):
         example.main()
     assert not list(tmp_path.iterdir())

@@ -24,10 +24,12 @@ class Incarnation(_Engine):
         self.archived = self.fork()
         self.is_fenced = False
         self.is_demoted = False
+        self.has_seen_archive = True  # since the start of the node
+        self.origin: SimpleNamespace | None = None
 
     @property
     def safe_index(self) -> int:
-        return 0 if self.is_demoted else len(self.archived.entries)
+        return len(self.archived.entries) if self.has_seen_archive and not self.is_demoted else 0
 
     def archive(self) -> None:
         if not self.is_fenced:
@@ -78,9 +80,10 @@ class MovableClient(AsyncTrading):
         self.before_call()
         group = self.group
         indexes = {"applied": len(group.entries), "safe_index": group.safe_index}
-        times = {"horizon_ms": group.machine.query(References()).horizon_ms, "log_time_ms": group.now_ms}
+        state = {"horizon_ms": group.machine.query(References()).horizon_ms}
+        state |= {"demotion": group.is_demoted or None, "origin": group.origin}
         names = {"incarnation": group.name, "venue_id": group.name.rstrip("+")}
-        return SimpleNamespace(awaits_resume=group.machine.query(Limits()).awaits_resume, **names, **indexes, **times)
+        return SimpleNamespace(awaits_resume=group.machine.query(Limits()).awaits_resume, **names, **indexes, **state)
 
 
 class _Forward:

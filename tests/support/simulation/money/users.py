@@ -123,7 +123,9 @@ def _status(group: GroupMember, limits: Any) -> SimpleNamespace:
     indexes = {"safe_index": group.safe_index, "applied": group.applied_index}
     state = {"awaits_resume": limits.awaits_resume, "horizon_ms": group.machine.query(book.References()).horizon_ms}
     names = {"incarnation": group.identity.incarnation.hex(), "venue_id": str(group.state.lineage)}
-    return SimpleNamespace(log_time_ms=group.state.now_ms, **names, **state, **indexes)
+    archive = group.state.archive
+    origin = SimpleNamespace(mode="inspect") if archive.is_copy else None
+    return SimpleNamespace(demotion=archive.demotion, origin=origin, **names, **state, **indexes)
 
 
 def _transfer(group: GroupMember, found: Any) -> Transfer | None:
