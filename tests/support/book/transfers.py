@@ -44,7 +44,8 @@ class Transfers:
         known = [each.time_ms for each in state.references.values()] or [now]
         lasting = (now, now + 20, now + 500) * (4 if state.is_share_full() else 1)  # these can't be forgotten yet
         times = (now - 1, *lasting, self._pick(*known), self._pick(*limits) + self._pick(-1, 0, 1))
-        return f"pay {len(self._sent)}".ljust(self._pick(*[0] * 30, 128, 129), "~"), self._pick(*times)
+        prefix = "bank:" if len(self._sent) % 23 == 22 else "pay "
+        return f"{prefix}{len(self._sent)}".ljust(self._pick(*[0] * 30, 128, 129), "~"), self._pick(*times)
 
     def _reason(self) -> str:
         return self._pick(*["", "wrong trade", "fees", "é" * 200] * 8, "x" * 201)

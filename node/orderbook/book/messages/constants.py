@@ -39,6 +39,7 @@ DEFAULT_FINISHED_KEPT: Final = 100
 RESERVED_MS: Final = 120000  # for the client order id of a finished order
 MAX_UNCONFIRMED_DECIMALS: Final = 9  # with more, the largest supply is below a billion
 MAX_REFERENCE: Final = 128  # characters
+DEPOSIT_PREFIX: Final = "bank:"  # of references that only a deposit may have
 MAX_TRANSFER_REASON: Final = 200  # characters
 MAX_SUSPENSION_REASON: Final = 200
 MAX_REVOCATIONS: Final = 65536  # names

@@ -65,7 +65,8 @@ _RULES = {
     RejectReason.MAILBOX_IN_USE: "a session owns it until that session ends",
     RejectReason.RESET_REQUIRED: "its numbers may have gone back in a takeover, or are above 2000000000",
     RejectReason.NO_ACCOUNTS: "this group was created with accounts = none",
-    RejectReason.INVALID_REFERENCE: "a reference has 1 to 128 ASCII characters from space to ~",
+    RejectReason.INVALID_REFERENCE: "a reference has 1 to 128 ASCII characters from space to ~, and only that of a "
+    "deposit may begin with bank:",
     RejectReason.INVALID_TIME: "time_ms is in milliseconds (not seconds) since 1970, from ten years before log time to "
     "a day after it",
     RejectReason.INVALID_REASON: "a reason has up to 200 characters, and a move needs one",

@@ -400,7 +400,7 @@ class Statistics(NamedTuple):
     finished: int  # kept orders
     reserved: int  # client order ids of finished orders
     references: ReferencesView
-    oldest_withdrawal_ms: int  # the time of the first open request that is not frozen, or 0
+    oldest_withdrawal_ms: int  # the log time at which the oldest open request that is not frozen was made, or 0
     awaits_resume: bool
     mailboxes: int
     mailbox_bytes: int

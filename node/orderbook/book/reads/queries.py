@@ -147,7 +147,7 @@ def _oldest_withdrawal_ms(book: Book) -> int:
     """Skip frozen requests: they can stay open for weeks, and would hide a wallet that has stopped."""
     for withdrawal in book.ledger.withdrawals.values():
         if not book.suspensions.is_frozen(withdrawal.trader):
-            return time_of(withdrawal.record)
+            return withdrawal.opened_ms
     return 0
 
 
@@ -199,7 +199,7 @@ def _withdrawals(book: Book, query: Withdrawals) -> list[WithdrawalView]:
 
 
 def _withdrawal(book: Book, withdrawal: Withdrawal) -> WithdrawalView:
-    reference, trader, asset, amount, index, ordinal, record = withdrawal
+    reference, trader, asset, amount, index, ordinal, _, record = withdrawal
     obstacles = (book.awaits_resume, book.suspensions.is_frozen(trader), book.is_halted)
     return WithdrawalView(reference, trader, asset, amount, time_of(record), (index, ordinal), *obstacles)
 

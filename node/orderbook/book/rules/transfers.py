@@ -110,7 +110,8 @@ def _read(book: Book, transfer: _Transfer, command: CommandReader, type: i64) ->
         return c.MALFORMED
     if not book.has_accounts:
         return c.NO_ACCOUNTS
-    if not is_reference(transfer.reference):
+    is_reserved = type != c.TYPE_DEPOSIT and transfer.reference.startswith(c.DEPOSIT_PREFIX)
+    if is_reserved or not is_reference(transfer.reference):
         return c.INVALID_REFERENCE
     time_ms = command.field(at.TRANSFER_TIME)
     if not 1 <= time_ms <= c.MAX_EXPIRY:
@@ -240,7 +241,7 @@ def _hold(book: Book, transfer: _Transfer) -> None:
     trader, asset, amount, _ = posting
     batch = book.batch
     sequence = (batch.log_index, batch.first_ordinal + book.events.count)
-    book.ledger.open(Withdrawal(transfer.reference, trader, asset.name, amount, *sequence, transfer.record))
+    book.ledger.open(Withdrawal(transfer.reference, trader, asset.name, amount, *sequence, book.now, transfer.record))
     _change(book, transfer, posting, -amount, amount)
 
 

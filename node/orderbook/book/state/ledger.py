@@ -25,6 +25,7 @@ class Withdrawal(NamedTuple):
     amount: int
     log_index: int
     ordinal: int
+    opened_ms: int  # log time; the time in ``record`` is chosen by the sender
     record: bytes  # see ``references``
 
 
@@ -92,4 +93,5 @@ class Ledger:
 
 def _mix_withdrawal(withdrawal: Withdrawal) -> i64:
     names = mix_text(f"{withdrawal.asset} {withdrawal.trader}", _WITHDRAWAL_SEED)
-    return mix_integers([names, withdrawal.amount, withdrawal.log_index, withdrawal.ordinal, crc32(withdrawal.record)])
+    opened = [withdrawal.log_index, withdrawal.ordinal, withdrawal.opened_ms]
+    return mix_integers([names, withdrawal.amount, *opened, crc32(withdrawal.record)])

@@ -34,7 +34,8 @@ HORIZON = Family.gauge(
 )
 WITHDRAWALS = Family.gauge("orderbook_open_withdrawals", "Requests for withdrawals that are not settled or voided.")
 OLDEST_WITHDRAWAL = Family.gauge(
-    "orderbook_oldest_withdrawal_timestamp_seconds", "Time of the first open withdrawal that is not frozen, or 0."
+    "orderbook_oldest_withdrawal_timestamp_seconds",
+    "Log time at which the oldest open withdrawal that is not frozen was requested, or 0.",
 )
 AWAITS_RESUME = Family.gauge("orderbook_awaits_resume", "1 from a takeover until an administrator resumes the book.")
 MAILBOXES = Family.gauge("orderbook_mailboxes", "Mailboxes, which keep the numbers and messages of FIX sessions.")

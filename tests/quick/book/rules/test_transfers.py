@@ -81,6 +81,8 @@ def test_equal_payments_are_told_apart_by_their_references():
     [
         (deposit("x" * 129), "invalid_reference"),
         (deposit("ä"), "invalid_reference"),
+        (request("bank:7"), "invalid_reference"),
+        (Move("bank:7", NOW, [Movement("bob", "eve", "ETH", 1)], "why"), "invalid_reference"),
         (deposit("a", NOW + c.DAY_MS + 1), "invalid_time"),
         (Deposit("a", NOW, "bob", "USDC", 1, "x" * 201), "invalid_reason"),
         (request("a"), "insufficient_funds"),
@@ -108,6 +110,16 @@ def test_a_withdrawal_is_held_until_its_only_decision():
     outcomes(market, SettleWithdrawal("paid"), request("dropped", amount=4))
     assert [event.status for event in market.events] == ["settled", "voided"]
     assert (market.balances("bob"), market.machine.query(Assets())[1].supply) == ({"USDC": (4, 0)}, 4)
+
+
+def test_the_oldest_withdrawal_is_dated_by_log_time_and_not_by_its_sender():
+    market = opened()
+    outcomes(market, deposit("in"), request("early", NOW + c.DAY_MS))
+    market.context.now_ms += 5
+    outcomes(market, request("late", NOW - c.DAY_MS))
+    assert market.machine.statistics().oldest_withdrawal_ms == NOW
+    outcomes(market, VoidWithdrawal("early"))
+    assert market.machine.statistics().oldest_withdrawal_ms == NOW + 5
 
 
 def test_open_requests_are_bounded_for_each_trader():

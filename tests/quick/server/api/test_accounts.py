@@ -324,11 +324,11 @@ async def test_the_metric_of_the_oldest_withdrawal_skips_frozen_ones(venue: Venu
 
     assert oldest_ms() == 0
     await request_withdrawal(venue, "alice", "ETH")
-    later = {"reference": "b", "time_ms": NOW_MS + 7, "trader": "bob", "asset": "USDC", "amount": "5"}
-    await venue.call("shop", "POST withdrawals", later, 201)
-    assert oldest_ms() == NOW_MS
     await venue.call("root", "POST suspend", {"trader": "alice", "freeze_withdrawals": True})
-    assert oldest_ms() == NOW_MS + 7
+    assert oldest_ms() == 0
+    later = {"reference": "b", "time_ms": NOW_MS, "trader": "bob", "asset": "USDC", "amount": "5"}
+    [event] = (await venue.call("shop", "POST withdrawals", later, 201))["events"]
+    assert oldest_ms() == event["time_ms"]
 
 
 async def test_an_admin_decides_on_a_withdrawal_only_without_tokens(venue: Venue) -> None:

@@ -82,6 +82,7 @@ def _is_new(state: State, new: Transfer, reason: str) -> bool:
     """Steps 1 to 5. A repeat is answered here."""
     require(state.has_accounts, "no_accounts")
     require(REFERENCE.fullmatch(new.reference), "invalid_reference")
+    require(new.type == "deposit" or not new.reference.startswith("bank:"), "invalid_reference")
     require(within(new.time_ms, 1, END_OF_9999), "invalid_time")
     require(len(reason) <= 200 and (reason or new.type != "move"), "invalid_reason")
     for legs in zip(new.legs[::2], new.legs[1::2], strict=True) if new.type == "move" else [new.legs]:
