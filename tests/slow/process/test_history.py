@@ -65,7 +65,7 @@ async def test_the_history_is_complete_and_has_no_duplicates(tmp_path: Path, rou
         check_tables(url, events, fills)
         for interval in INTERVALS:
             candles = (await HistoryClient(api).candles(PAIR, interval, start_ms=0, limit=1000))["candles"]
-            check_candles(candles, interval, fills)
+            check_candles(candles, interval, fills, tick="0.01", lot="0.001")
             assert sum(candle["trades"] for candle in candles) == len(fills) > 1000
         connection = "--node", api.address, "--ca", group.ca, "--timeout", SECONDS
         listed = await command("fills", "--json", "--limit", 10_000, *connection)

@@ -117,8 +117,10 @@ def period_start(interval: str, time_ms: int) -> int:
     return time_ms - time_ms % (int(interval[:-1]) * {"s": 1, "m": 60, "h": 3600, "d": 86_400}[interval[-1]] * 1000)
 
 
-def check_candles(candles: list[dict[str, int]], interval: str, fills: list[dict[str, Any]]) -> None:
-    """Assert that the candles are consecutive periods with the figures of a pair's fills."""
+def check_candles(
+    candles: list[dict[str, int]], interval: str, fills: list[dict[str, Any]], tick: str = "1", lot: str = "1"
+) -> None:
+    """Assert that the candles are consecutive periods with the figures of a pair's fills, and with its steps."""
     start = candles[0]["start_ms"]
     for candle in candles:
         end = candle["end_ms"]
@@ -128,5 +130,5 @@ def check_candles(candles: list[dict[str, int]], interval: str, fills: list[dict
         else:
             last = [fill for fill in fills if fill["time_ms"] < start][-1]
             expected = dict.fromkeys(candle, 0) | dict.fromkeys(("open", "high", "low", "close"), last["price"])
-        assert candle == {**expected, "tick": "1", "lot": "1", "start_ms": start, "end_ms": end, "complete": True}
+        assert candle == {**expected, "tick": tick, "lot": lot, "start_ms": start, "end_ms": end, "complete": True}
         start = end + 1
