@@ -120,6 +120,7 @@ def test_milliseconds_are_exact_despite_floats(seconds: str, milliseconds: int) 
         "1.0,1,1_0,3,4,1",
         "1.0,1, 5,3,4,1",
         "nan,1,5,3,4,1",
+        "1.0,1,5,3,4,0",
     ],
 )
 def test_an_invalid_message_ends_the_run(tmp_path: Path, text: str) -> None:
@@ -132,4 +133,16 @@ def test_an_invalid_message_ends_the_run(tmp_path: Path, text: str) -> None:
 def test_the_pair_is_named_by_the_file() -> None:
     assert pair_of("AAPL_2012-06-21_message_10.csv").pair == "AAPL/USD"
     assert pair_of("amzn.csv").pair == "AMZN/USD"
-    assert pair_of("-").pair == "-/USD"
+
+
+@pytest.mark.parametrize(("name", "pair"), [("-", "STOCK/USD"), ("AAPL (1).csv", "AAPL/USD"), ("ü.csv", "STOCK/USD")])
+def test_a_pipe_and_any_file_name_give_a_valid_pair(name: str, pair: str) -> None:
+    assert pair_of(name).pair == pair
+
+
+@pytest.mark.parametrize("row", ["5859400,200,5853300,18", "5859400,200,5853300,18,5859800,200,5853000,150"])
+def test_the_error_for_the_order_book_file_names_the_right_file(tmp_path: Path, row: str) -> None:
+    file = tmp_path / "AAPL_orderbook_1.csv"
+    file.write_text(f"{row}\n")
+    result = run("match", file, "--format", "lobster")
+    assert (result.exit_code, "use the message file" in result.stderr) == (2, True)

@@ -20,11 +20,12 @@ all messages beyond its number of price levels. The reader keeps the book equal 
 ``Deviation``. The book rejects the cancellation of an unknown order.
 
 The pair is the ticker at the beginning of the file name, against USD: ``AAPL_2012-06-21_..._message_10.csv`` is
-AAPL/USD.
+AAPL/USD. Without a ticker, as for standard input, it is STOCK/USD.
 """
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from enum import StrEnum
@@ -37,6 +38,7 @@ from orderbook.cli.match.matcher import InvalidLine, Line, Matcher
 from orderbook.protocol.strict import decimal, whole_number
 
 NEW, PARTLY_CANCELLED, DELETED, EXECUTED, EXECUTED_HIDDEN, CROSS_TRADE, HALT = range(1, 8)
+_EXPECTED = "use the message file, uncompressed and without a header, whose lines are time,type,id,size,price,direction"
 
 
 class Deviation(StrEnum):
@@ -77,8 +79,8 @@ def describe_deviations(deviations: Counter[Deviation]) -> str:
 
 
 def pair_of(file_name: str) -> PairSpec:
-    ticker = file_name.split("_", 1)[0].split(".", 1)[0].upper() or "STOCK"
-    return PairSpec(f"{ticker}/USD", tick="0.0001", lot="1")
+    ticker = re.match(r"[A-Z0-9][A-Z0-9-]{0,31}", file_name.upper())
+    return PairSpec(f"{ticker[0] if ticker else 'STOCK'}/USD", tick="0.0001", lot="1")
 
 
 def read_lobster(lines: Iterable[bytes], pair: str, deviations: Counter[Deviation]) -> Iterator[Line]:
@@ -90,9 +92,11 @@ def read_lobster(lines: Iterable[bytes], pair: str, deviations: Counter[Deviatio
             time_ms = milliseconds(float(decimal(seconds)))
             kind, order, size, price, direction = (_integer(field) for field in fields[:5])
         except (ValueError, OverflowError) as error:
-            raise InvalidLine(number, f"not a LOBSTER message: {error}") from error
+            raise InvalidLine(number, f"not a LOBSTER message: {error}; {_EXPECTED}") from error
         if not NEW <= kind <= HALT:
-            raise InvalidLine(number, f"a LOBSTER message has a type from 1 to 7, not {kind}")
+            raise InvalidLine(number, f"a LOBSTER message has a type from 1 to 7, not {kind}; {_EXPECTED}")
+        if kind in (NEW, EXECUTED) and direction not in (1, -1):
+            raise InvalidLine(number, f"a LOBSTER order has the direction 1 or -1, not {direction}")
         for row in translator.rows(number, _Message(kind, order, size, price, direction)):
             line = Line(number, time_ms, row, pair)
             translator.matcher.execute(line)
