@@ -95,9 +95,10 @@ def promote(
         typer.echo(f"the spec of {group} changes no asset, pair, fee or limit of the other group")
     if dry_run:
         raise typer.Exit(1 if lines else 0)
+    given = {"token": demotion, "force": force, "supersede": supersede, "sourceIndex": source_index}
+    _reject_inherited_options(found.resource, given)
     if lines and not yes and not (sys.stdin.isatty() and typer.confirm("Promote with these changes?", err=True)):
         raise CommandError(f"{group} was not promoted; correct its spec, or accept the differences with --yes")
-    given = {"token": demotion, "force": force, "supersede": supersede, "sourceIndex": source_index}
     asyncio.run(_request(location, found.resource, {name: value for name, value in given.items() if value}))
     make_output_optional()
     command = f"kubectl wait obg/{group} -n {found.resource.namespace} --for=condition=Promoted"
@@ -127,6 +128,20 @@ def differences(spec: Spec, market: pairs.Market, listed: Mapping[str, Pair]) ->
                 new = after[setting] if isinstance(after[setting], str) else "true" if after[setting] else "none"
                 yield f"{name}: {setting} changes from {before.get(setting, 'none')} to {new}"
     yield from (f"cannot be applied: {wait.message}" for wait in planned.waits)
+
+
+def _reject_inherited_options(resource: OrderBookGroup, given: Json) -> None:
+    """Raise CommandError if the spec has an option that the command lacks, such as ``force`` of an earlier attempt.
+
+    The option is not removed, because some nodes may already have taken over with it.
+    """
+    assert resource.spec.bootstrap is not None
+    for field, option in (("token", "--demotion"), ("force", "--force"), ("supersede", "--supersede")):
+        if getattr(resource.spec.bootstrap.standby, field) and not given[field]:
+            raise CommandError(
+                f"the spec of {resource.name} has bootstrap.standby.{field}, which would also apply to this promotion; "
+                f"add {option}, or remove the field with kubectl edit obg/{resource.name} -n {resource.namespace}"
+            )
 
 
 async def _find_standby(location: Location, group: str, login: Login) -> GroupAccess:

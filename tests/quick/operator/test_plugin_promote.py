@@ -75,6 +75,25 @@ def test_an_older_fee_is_shown_and_must_be_accepted(cluster: PluginCluster) -> N
     assert requested(cluster) == {"promote": True, "force": True}
 
 
+@pytest.mark.parametrize(
+    ("first", "second", "left"),
+    [
+        ("--force", f"--demotion={TOKEN}", "force"),
+        ("--supersede", "--yes", "supersede"),
+        (f"--demotion={TOKEN}", "--force", "token"),
+    ],
+)
+def test_a_promotion_does_not_inherit_the_options_of_an_earlier_attempt(
+    cluster: PluginCluster, first: str, second: str, left: str
+) -> None:
+    cluster.group(spec=standby(SAME))
+    assert cluster.run("promote", "eth", first).exit_code == 0
+    before = requested(cluster)
+    result = cluster.run("promote", "eth", second)
+    assert (result.exit_code, f"bootstrap.standby.{left}" in result.stderr, requested(cluster)) == (1, True, before)
+    assert cluster.run("promote", "eth", first, second).exit_code == 0
+
+
 def test_all_kinds_of_differences_are_shown_at_once(cluster: PluginCluster) -> None:
     limits = {"maxQuantity": "100 ETH", "preventSelfTrade": True}
     assets = [*SPOT["assets"], {"name": "SOL", "decimals": 9}]
