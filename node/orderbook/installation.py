@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+import sys
 from functools import cache
 from importlib.metadata import PackageNotFoundError, version
 
@@ -22,4 +24,6 @@ def program_version() -> str:
 
 def missing_extra(feature: str, extra: str, error: ImportError) -> str:
     """Return the message for a feature whose optional packages could not be imported."""
-    return f"{feature} requires the extra `{extra}` ({error}); run: pip install 'orderbook-group[{extra}]'"
+    # The pip on the PATH can belong to another environment, and would then look for this package in an index.
+    command = f"{shlex.quote(sys.executable)} -m pip install 'orderbook-group[{extra}]'"
+    return f"{feature} requires the extra `{extra}` ({error}); run: {command}"

@@ -1,6 +1,7 @@
 """Options of the operator. An invalid value is an error, because the operator could otherwise watch the wrong
 namespaces."""
 
+import shlex
 import subprocess
 import sys
 
@@ -36,4 +37,4 @@ def test_without_the_extra_a_program_says_what_to_install(program: str) -> None:
     script = f"import sys; sys.modules.update(kopf=None, kubernetes=None); from {program} import main; main()"
     ended = subprocess.run([sys.executable, "-c", script, "--help"], capture_output=True, text=True, check=False)
     assert ended.returncode == 1 and "Traceback" not in ended.stderr
-    assert "run: pip install 'orderbook-group[operator]'" in ended.stderr
+    assert f"run: {shlex.quote(sys.executable)} -m pip install 'orderbook-group[operator]'" in ended.stderr
