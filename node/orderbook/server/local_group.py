@@ -244,7 +244,9 @@ class LocalGroup:
 
 def _died(node: NodeProcess) -> NodeDied:
     code = node.process and node.process.returncode
-    return NodeDied(f"{node.name} ended with exit code {code}: {last_lines(node.log_file)}")
+    last = last_lines(node.log_file, 1)
+    reason = last if "the node can't start" in last else last_lines(node.log_file)  # such as a port that is in use
+    return NodeDied(f"{node.name} ended with exit code {code}: {reason}")
 
 
 def _prepare_child(parent: int, id_file: int, measured: bool) -> None:

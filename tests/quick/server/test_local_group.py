@@ -25,6 +25,14 @@ def test_the_error_for_a_failed_node_contains_the_end_of_its_log(tmp_path: Path)
         group_whose_node_has(5, tmp_path).check()
 
 
+def test_the_error_for_a_busy_port_contains_only_its_reason(tmp_path: Path) -> None:
+    group = group_whose_node_has(2, tmp_path)
+    reason = "critical the node can't start: client_port = 8443: Address already in use"
+    group.nodes[0].log_file.write_text(f"{reason} at an earlier start\nwarning auth is none\n{reason}\n")
+    with pytest.raises(NodeDied, match=f"exit code 2: {reason}$"):
+        group.check()
+
+
 @pytest.mark.parametrize("returncode", [None, 0, -9])
 def test_running_stopped_and_killed_nodes_are_not_reported(returncode: int | None, tmp_path: Path) -> None:
     group_whose_node_has(returncode, tmp_path).check()
