@@ -37,7 +37,7 @@ async def test_a_group_on_restored_volumes_stops_and_a_restore_from_its_archive_
     group, successor = GroupUnderTest(operator, "venue"), GroupUnderTest(operator, "successor")
     await group.create(archive=archive_of(group.name), **VENUE)
     await group.ready(3)
-    await answer(group, "deposit", "alice", "1000", "USDC")
+    await answer(group, "deposit", "alice", "1000", "USDC", "--new-account")
     await until_archived(group)
     await on_every_pod(group, "cp -a /data/member /data/yesterday")
     await answer(
@@ -57,3 +57,5 @@ async def test_a_group_on_restored_volumes_stops_and_a_restore_from_its_archive_
     await successor.create(bootstrap={"restore": source}, archive=archive_of(successor.name), **VENUE)
     await successor.until("awaits its resume", lambda resource: condition(resource, "AwaitsResume") == "True")
     assert "first" in (await plugin(successor, "withdrawals")).out
+    await answer(successor, "admin resume", "--takeover")
+    assert "insufficient" in (await plugin(successor, "withdraw", "alice", "1000", "USDC")).errors
