@@ -49,7 +49,7 @@ def fund(venue: Trading) -> None:
 
 
 def backtest() -> Exchange:
-    exchange = Exchange(PAIR, accounts=True, trader=ME)
+    exchange = Exchange(PAIR, accounts=True, trader=ME, latency=0.01)
     exchange.simulate(traders=50, seed=7)
     return exchange
 
@@ -62,12 +62,9 @@ def main() -> None:
 
     with Client(trader=ME) if options.live else backtest() as venue:
         fund(venue)
-        before, start_ms = venue.balances(), venue.time_ms()
+        start_ms = venue.time_ms()
         make_market(venue, options.seconds)
-        change = {asset: balance.total - before[asset].total for asset, balance in venue.balances().items()}
-        profit = change["USDC"] + change["ETH"] * (venue.pair(PAIR).last_price or 0)
-        trades = venue.trades(PAIR, own=True, start_ms=start_ms)
-        print(f"{len(trades)} trades, position {change['ETH']:.3f} ETH, profit {profit:.2f} USDC")
+        print(venue.profit_and_loss(PAIR, start_ms=start_ms))
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 __all__ = [
     "Client", "AsyncClient", "Exchange", "Trading", "Stream", "AsyncStream", "ResumeToken", "ClientCredentials",
     "Balance", "Book", "Candle", "CommandResult", "Fill", "Level", "OrderState", "Pair", "Trade", "Transfer",
-    "Withdrawal", "Page", "PairSteps", "Trader", "AuditRecord", "MailboxSession",
+    "Withdrawal", "Page", "PairSteps", "Trader", "ProfitAndLoss", "AuditRecord", "MailboxSession",
     "GroupError", "RequestRejected", "CommandRejected", "ApiRejected", "NotAuthorized", "Unavailable", "OutcomeUnknown",
     "Unreachable", "Gap", "Reset", "SubscriptionRejected", "MailboxLost",
 ]  # fmt: skip
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
         Unreachable,
     )
     from orderbook.client.pairs import Pair, PairSteps
+    from orderbook.client.profit import ProfitAndLoss
     from orderbook.client.records import (
         AuditRecord,
         Balance,
@@ -56,7 +57,7 @@ if TYPE_CHECKING:
 else:
     _MODULES = (
         "client.errors", "client.records", "client.pairs", "client.streams", "protocol.market_data", "book",
-        "client.async_client", "client.blocking", "exchange",
+        "client.profit", "client.async_client", "client.blocking", "exchange",
     )  # fmt: skip
 
     def __getattr__(name: str) -> object:

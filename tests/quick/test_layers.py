@@ -24,7 +24,10 @@ BASICS = ("packing", "roles", "shares", "runtime", "backoff", "tracing", "codec"
 LAYERS = (  # a package may import only those before it
     *(f"raftgroup.{name}" for name in (*BASICS, "raft", "storage", "network", "sessions", "streams", "groups")),
     *("raftgroup.archive", "raftgroup.lowlevel", "raftgroup.api"),
-    *(f"orderbook.{name}" for name in ("book", "installation", "private_file", "protocol", "client", "server")),
+    *(
+        f"orderbook.{name}"
+        for name in ("book", "installation", "private_file", "held_signals", "protocol", "client", "server")
+    ),
     *("orderbook.addons", "orderbook.exchange"),
     *("orderbook.bench", "orderbook.cli", "orderbook.__main__", "orderbook_operator"),
 )

@@ -24,6 +24,7 @@ FILES: dict[str, Callable[[], str]] = {
         + python.aliases(
             "orderbook.client.trading",
             "Amount",
+            "Time",
             "SideName",
             "TimeInForceName",
             "SelfTradeName",

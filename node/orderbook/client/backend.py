@@ -24,7 +24,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Literal, Protocol
@@ -38,6 +38,7 @@ from orderbook.book import (
     Rejected,
     RejectReason,
 )
+from orderbook.client.arguments import check_selection, checks_arguments
 from orderbook.client.errors import CommandRejected, GroupError, OutcomeUnknown, Unavailable, Unreachable, advice_for
 from orderbook.client.mistyped_names import describe_missing_account
 from orderbook.client.pairs import Listing, Pair, PairSteps, Step
@@ -71,8 +72,12 @@ class Backend(Protocol):
 
     async def listing(self, consistency: Consistency) -> Listing: ...
 
-    async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> list[Document]:
+    async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> Iterable[Document]:
         """Return rows of /v1/history/``table``, oldest first: the last ``limit``, or the first from ``start_ms``."""
+        ...
+
+    async def has_all_trades(self, pair: str, trader: str, start_ms: int | None) -> bool:
+        """Return whether the history has every trade of a trader, or every one from ``start_ms`` on."""
         ...
 
     async def withdrawals(self, trader: str) -> Document:
@@ -123,6 +128,7 @@ class _CommandLock:
         self._lock.release()
 
 
+@checks_arguments
 class BaseClient:
     """The base of all clients. It sends commands and queries to a backend, and converts the answers to decimals."""
 
@@ -222,6 +228,7 @@ class BaseClient:
 
     async def _ask(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
         """Return the unconverted answer to a query, and the log index of the answer."""
+        check_selection(query._asdict() if hasattr(query, "_asdict") else {})
         return await self._backend.query(query, _checked(consistency))
 
     async def _rows(self, query: Any, consistency: Consistency) -> list[Any]:

@@ -76,6 +76,7 @@ class Trading:
     past_orders = _blocking(AsyncTrading.past_orders)
     past_transfers = _blocking(AsyncTrading.past_transfers)
     candles = _blocking(AsyncTrading.candles)
+    profit_and_loss = _blocking(AsyncTrading.profit_and_loss)
     balances = _blocking(AsyncTrading.balances)
     open_account = _blocking(AsyncTrading.open_account)
     close_account = _blocking(AsyncTrading.close_account)

@@ -7,12 +7,14 @@ from dataclasses import dataclass, field
 from decimal import MIN_EMIN, Context, Decimal
 from functools import cache
 from numbers import Integral
+from operator import index
 from typing import Any
 
 from orderbook.book import PairDefined, Side
 from orderbook.book.messages.constants import MAX_AMOUNT, MAX_INTEGER
 from orderbook.book.messages.field_types import Unit, fields_of
 from orderbook.book.messages.queries import PairView, Steps
+from orderbook.book.messages.results import AVERAGE_PLACES
 from orderbook.protocol import strict
 
 Amount = Decimal | str | int
@@ -20,7 +22,12 @@ Amount = Decimal | str | int
 
 # Exact for any product of two steps and an integer. The context of the thread belongs to the user's program.
 EXACT = Context(prec=150, Emin=MIN_EMIN)
-_AVERAGE_PLACES = 6  # an average price has so many more than the tick
+
+
+def multiple(size: Decimal, steps: int) -> Decimal:
+    """Return so many steps of a size. A zero with more than six places becomes 0, because it would print as 0E-8."""
+    product = EXACT.multiply(size, steps)
+    return product if steps or product.adjusted() >= -6 else Decimal(0)
 
 
 class Step:
@@ -39,11 +46,11 @@ class Step:
 
     def times(self, steps: int) -> Decimal:
         """Return so many steps as a decimal."""
-        return EXACT.multiply(self.size, steps)
+        return multiple(self.size, steps)
 
     def text(self, steps: int) -> str:
         """Write so many steps with the decimal places of the step, and never with an exponent."""
-        return f"{self.times(steps):f}"
+        return f"{EXACT.multiply(self.size, steps):f}"
 
     def count(self, value: Amount, what: str, *, may_be_zero: bool = False) -> int:
         """Return ``value`` in steps. ``what`` names it in errors.
@@ -88,7 +95,7 @@ def decimal_of(value: object, what: str) -> Decimal:
     if isinstance(value, Decimal) and value.is_finite():
         return value
     if type(value) is not bool and isinstance(value, Integral):
-        return Decimal(int(value))
+        return Decimal(index(value))
     if not isinstance(value, str | Decimal):
         advice = "; a float is not exact, so write it as a string or round it" if isinstance(value, float) else ""
         raise TypeError(f"{what} must be a Decimal, a string or an int, not {value!r:.50}{advice}")
@@ -257,7 +264,7 @@ class Listing:
             if (number := getattr(record, name)) is None:
                 continue
             if unit == "average":
-                setattr(record, name, EXACT.multiply(Decimal(f"{number:.{_AVERAGE_PLACES}f}"), pair.tick.size))
+                setattr(record, name, EXACT.multiply(Decimal(f"{number:.{AVERAGE_PLACES}f}"), pair.tick.size))
                 continue
             if unit == "received":
                 unit = "base_unit" if record.side == Side.BID else "quote_unit"

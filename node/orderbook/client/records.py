@@ -15,7 +15,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from orderbook.book import Discount, Number, Side, Suspension, TransferStatus, TransferType
 from orderbook.book.messages.field_types import AssetUnits, BaseUnits, Lots, QuoteUnits, Ticks
-from orderbook.client.pairs import EXACT, PairSteps, plain
+from orderbook.client.pairs import EXACT, PairSteps, multiple, plain
 
 T = TypeVar("T")
 
@@ -156,7 +156,8 @@ class Transfer:
 class Trade(Generic[Number]):
     """A fill in the history. The name of another trader is empty, and its fee is None.
 
-    The buyer pays its fee in the base asset, and the seller in the quote asset.
+    The buyer pays its fee in the base asset, and the seller in the quote asset. ``side`` is that of the client's
+    trader, or of the one that the call names. It is None if this trader is on neither side, or on both.
     """
 
     time_ms: int
@@ -171,6 +172,7 @@ class Trade(Generic[Number]):
     ask_trader: str
     bid_fee: BaseUnits[Number] | None
     ask_fee: QuoteUnits[Number] | None
+    side: Side | None = None
     revision: int = 0
 
 
@@ -205,8 +207,8 @@ class Candle(Generic[Number]):
             start_ms=period["start_ms"],
             end_ms=period["end_ms"],
             **{name: EXACT.multiply(tick, period[name]) for name in ("open", "high", "low", "close")},
-            **{name: EXACT.multiply(lot, period[name]) for name in ("quantity", "taker_bid_quantity")},
-            **{name: EXACT.multiply(EXACT.multiply(tick, period[name]), lot) for name in ("value", "taker_bid_value")},
+            **{name: multiple(lot, period[name]) for name in ("quantity", "taker_bid_quantity")},
+            **{name: multiple(EXACT.multiply(tick, lot), period[name]) for name in ("value", "taker_bid_value")},
             trades=period["trades"],
             complete=period.get("complete", True),  # an Exchange has no gaps
             simulated=period["simulated"],

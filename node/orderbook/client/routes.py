@@ -88,9 +88,12 @@ def order_of(document: Document) -> book.OrderState[int]:
     return _record(book.OrderState, document)  # type: ignore[no-any-return]
 
 
-def trade_of(row: Document) -> Trade[int]:
-    """Read a fill of the history."""
-    return _record(Trade, row)  # type: ignore[no-any-return]
+def trade_of(row: Document, trader: str) -> Trade[int]:
+    """Read a fill of the history, and add the side of a trader."""
+    trade: Trade[int] = _record(Trade, row)
+    if (trade.bid_trader == trader) != (trade.ask_trader == trader):
+        trade.side = book.Side.BID if trade.bid_trader == trader else book.Side.ASK
+    return trade
 
 
 def transferred_of(row: Document) -> book.Transferred[int]:

@@ -24,12 +24,14 @@ from orderbook.book import (
     Traders,
 )
 from orderbook.book.messages.queries import MAX_PAGE, checked_limit
+from orderbook.client.arguments import NAME, ORDERS_AFTER, check_text, checks_arguments
 from orderbook.client.backend import BaseClient, Consistency, Result
 from orderbook.client.pair_settings import read_discount
 from orderbook.client.pairs import Amount
 from orderbook.client.records import Balance, Page, Trader
 
 
+@checks_arguments
 class AsyncTraders(BaseClient):
     """Changes need the role admin, and lists admin or auditor."""
 
@@ -111,6 +113,7 @@ class AsyncTraders(BaseClient):
         ``suspended`` selects the suspended ones, and ``asset`` its owners. If ``limit`` ends the list early, pass its
         ``next`` as ``after``. A long list takes several reads, so its rows are not from one moment.
         """
+        check_text(after, "after", *NAME)
         if asset is not None:
             await self._asset(asset)
         page = await self._pages(Traders(prefix, suspended, asset, limit, after), consistency)
@@ -132,6 +135,7 @@ class AsyncTraders(BaseClient):
 
         The arguments are as for ``traders``. An order that loses its priority during the reads can appear twice.
         """
+        check_text(after, "after", *ORDERS_AFTER)
         page = await self._pages(OpenOrders(prefix, await self._checked_pair(pair), limit, after), consistency)
         for order in page:
             await self._in_decimals(order)

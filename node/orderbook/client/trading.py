@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from decimal import Decimal
 from typing import Any, Literal
+from uuid import UUID
 
 from orderbook.book import (
     AmendOrder,
@@ -41,10 +42,12 @@ from orderbook.book import (
     Transferred,
 )
 from orderbook.book.messages.constants import DEFAULT_DECIMALS
+from orderbook.client.arguments import Time, check_selection, checks_arguments, duration, milliseconds, order_id
 from orderbook.client.backend import Consistency, Document, Result, Start
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pair_settings import pair_spec, read_settings
 from orderbook.client.pairs import Amount, Pair, Step
+from orderbook.client.profit import ProfitAndLoss
 from orderbook.client.records import Balance, Book, Candle, Trade
 from orderbook.client.routes import order_of, trade_of, transferred_of
 from orderbook.client.streams import AsyncStream, Levels, LiveBook
@@ -63,12 +66,14 @@ MARKET = "market"  # not None, because an empty book has that as its best price
 _SIDES = {"buy": Side.BID, "sell": Side.ASK, "bid": Side.BID, "ask": Side.ASK}
 
 
+@checks_arguments
 class AsyncTrading(AsyncTransfers, AsyncTraders):
     """Orders, market data, accounts and the administration of a market.
 
     Prices, quantities and amounts are a ``Decimal``, a string or an int, in the units that people use. One that is not
     a multiple of its step raises ValueError, and a float raises TypeError; nothing is sent then. Times are milliseconds
-    since 1970. ``trader`` defaults to the client's; only admins can name others. All methods raise the errors of
+    since 1970; an argument can also be a ``datetime`` with a time zone. The integers and strings of numpy count as
+    those of Python. ``trader`` defaults to the client's; only admins can name others. All methods raise the errors of
     ``orderbook.client.errors``.
 
     Reads are linearizable. With ``consistency="weak"`` a node answers alone, which is faster and may be outdated.
@@ -84,7 +89,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         price: Amount | None = None,
         *,
         time_in_force: TimeInForceName = "gtc",
-        expires: int | None = None,
+        expires: Time | None = None,
         post_only: bool = False,
         self_trade: SelfTradeName = "allow",
         display: Amount | None = None,
@@ -96,7 +101,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         trailing_bps: int | None = None,
         activation_price: Amount | None = None,
         reuses_id_of: int | None = None,
-        client_order_id: str = "",
+        client_order_id: str | UUID = "",
         id: int | None = None,
         trader: str = "",
         key: str | None = None,
@@ -138,10 +143,10 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
                 trader=trader or self._trader,
                 type=OrderType.MARKET if price == MARKET else OrderType.LIMIT,
                 time_in_force=_time_in_force(time_in_force),
-                expires=expires,
+                expires=milliseconds(expires, "expires"),
                 post_only=post_only,
                 self_trade=SelfTrade.parse(self_trade, "self_trade"),
-                client_order_id=client_order_id,
+                client_order_id=str(client_order_id),
                 display=_count(found.lot, display, "display"),
                 funds=_count(found.quote_unit, funds, "funds"),
                 worst_price=_count(found.tick, worst_price, "worst_price"),
@@ -168,13 +173,13 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         stop_limit_price: Amount | None = None,
         stop_worst_price: Amount | None = None,
         time_in_force: TimeInForceName = "gtc",
-        expires: int | None = None,
+        expires: Time | None = None,
         post_only: bool = False,
         self_trade: SelfTradeName = "allow",
         display: Amount | None = None,
-        client_order_id: str = "",
-        stop_client_order_id: str = "",
-        client_list_id: str = "",
+        client_order_id: str | UUID = "",
+        stop_client_order_id: str | UUID = "",
+        client_list_id: str | UUID = "",
         id: int | None = None,
         stop_id: int | None = None,
         trader: str = "",
@@ -197,10 +202,10 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
                 quantity=found.lot.count(quantity, "quantity"),
                 trader=trader or self._trader,
                 time_in_force=_time_in_force(time_in_force),
-                expires=expires,
+                expires=milliseconds(expires, "expires"),
                 post_only=post_only,
                 self_trade=SelfTrade.parse(self_trade, "self_trade"),
-                client_order_id=client_order_id,
+                client_order_id=str(client_order_id),
                 display=_count(found.lot, display, "display"),
                 revision=found.revision,
             )
@@ -210,15 +215,15 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
                 _count(found.tick, stop_limit_price, "stop_limit_price"),
                 _count(found.tick, stop_worst_price, "stop_worst_price"),
                 stop_id,
-                stop_client_order_id,
-                client_list_id,
+                str(stop_client_order_id),
+                str(client_list_id),
             )
 
         return await self._run(command, key, pair)
 
     async def cancel(
         self,
-        id: int | str,
+        id: int | str | UUID,
         quantity: Amount | None = None,
         *,
         unless_filled: bool = False,
@@ -231,7 +236,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         ``pair`` is as for ``amend``. Raises CommandRejected with the reason "unknown_order" if the order is not open,
         and with "has_fills" if ``unless_filled`` applies.
         """
-        _check_id(id)
+        id = order_id(id)
 
         async def command() -> Command:
             if quantity is None:
@@ -244,7 +249,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
 
     async def amend(
         self,
-        id: int | str,
+        id: int | str | UUID,
         *,
         price: Amount | None = None,
         quantity: Amount | None = None,
@@ -258,7 +263,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         It reads the order first, to find its pair; ``execute(AmendOrder(…))`` saves that time. To repeat a ``key``
         after the group has dropped the order, name its ``pair``. Raises CommandRejected.
         """
-        _check_id(id)
+        id = order_id(id)
         if price is None and quantity is None:
             raise ValueError("amend needs a price, a quantity or both")
 
@@ -279,17 +284,17 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
 
     async def cancel_all_after(self, seconds: float, *, trader: str = "", key: str | None = None) -> Result:
         """Cancel all orders of a trader unless this is called again within ``seconds``, up to a day. 0 stops that."""
-        timeout_ms = max(round(seconds * 1000), 1) if seconds > 0 else round(seconds * 1000)
+        timeout_ms = max(round(duration(seconds, "seconds") * 1000), 1) if seconds else 0
         return await self._run(CancelAllAfter(timeout_ms, trader or self._trader), key)
 
     async def order(
-        self, id: int | str, *, trader: str = "", consistency: Consistency = "strong"
+        self, id: int | str | UUID, *, trader: str = "", consistency: Consistency = "strong"
     ) -> OrderState[Decimal] | None:
         """Return an open order, or a finished one that the group keeps, or None. A string is a client order id.
 
         If that id is reserved but its order is no longer kept, raises ApiRejected with ``document["order_id"]``.
         """
-        _check_id(id)
+        id = order_id(id)
         found, _ = await self._ask(FindOrder(id, trader or self._trader), consistency)
         if isinstance(found, int):
             message = f"{id} is order {found}, which has finished and is no longer kept; a history has it"
@@ -387,6 +392,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         async def convert(logged: LoggedEvent) -> Event[Decimal]:
             return await self._in_decimals(logged.typed)  # type: ignore[no-any-return]
 
+        check_selection({"trader": trader or self._trader})
         wanted = await self._checked_pair(pair), _position(start), trader or self._trader or None
         return AsyncStream(await self._backend.subscribe(FeedKind.EVENTS, *wanted), convert)
 
@@ -408,27 +414,29 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         *,
         own: bool = False,
         trader: str = "",
-        start_ms: int | None = None,
-        end_ms: int | None = None,
+        start_ms: Time | None = None,
+        end_ms: Time | None = None,
         limit: int | None = None,
     ) -> list[Trade[Decimal]]:
         """Return the past trades in a pair, oldest first. ``own`` or ``trader`` selects those of one trader.
 
         Both times are inclusive. ``limit`` selects the last rows, or with ``start_ms`` the first ones. Like the three
         methods below, it needs a history (docs/platform/history.md), and otherwise raises ApiRejected with code
-        "no_history". The code is "not_retained" if the period begins before the retention of trades and orders.
+        "no_history". Without a period, it returns all that the history has kept. The code is "not_retained" if
+        ``start_ms`` or ``end_ms`` is before the retention of trades and orders.
         """
         of_trader = {"own": "true", "trader": trader or self._trader or None} if own or trader else {}
         rows = await self._history("fills", await self._checked_pair(pair), start_ms, end_ms, limit, of_trader)
-        return await self._all_in_decimals([*map(trade_of, rows)])
+        name = trader or self.trader
+        return await self._all_in_decimals([trade_of(row, name) for row in rows])
 
     async def past_orders(
         self,
         pair: str | None = None,
         *,
         trader: str = "",
-        start_ms: int | None = None,
-        end_ms: int | None = None,
+        start_ms: Time | None = None,
+        end_ms: Time | None = None,
         limit: int | None = None,
     ) -> list[OrderState[Decimal]]:
         """Return all open and finished orders that a trader placed in a period, oldest first."""
@@ -441,8 +449,8 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         *,
         trader: str = "",
         reference: str | None = None,
-        start_ms: int | None = None,
-        end_ms: int | None = None,
+        start_ms: Time | None = None,
+        end_ms: Time | None = None,
         limit: int | None = None,
     ) -> list[Transferred[Decimal]]:
         """Return each deposit, step of a withdrawal and side of a movement in a period of log time, oldest first.
@@ -458,8 +466,8 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         pair: str,
         interval: str = "1m",
         *,
-        start_ms: int | None = None,
-        end_ms: int | None = None,
+        start_ms: Time | None = None,
+        end_ms: Time | None = None,
         limit: int | None = None,
     ) -> list[Candle[Decimal]]:
         """Return the candles of a pair from its first trade until now, oldest first.
@@ -470,6 +478,17 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
             raise ValueError(f"interval must be one of {', '.join(INTERVALS)}, not {interval!r}")
         wanted = await self._checked_pair(pair), start_ms, end_ms, limit, {"interval": interval}
         return [Candle.of(row) for row in await self._history("candles", *wanted)]
+
+    async def profit_and_loss(
+        self, pair: str, *, trader: str = "", start_ms: Time | None = None
+    ) -> ProfitAndLoss[Decimal]:
+        """Return the position, the profit and the fees of a trader in a pair. It needs a history, like ``trades``.
+
+        The position begins at 0 with the first trade, or at ``start_ms``. Deposits and withdrawals don't count.
+        """
+        trades = await self.trades(pair, own=True, trader=trader, start_ms=start_ms)
+        complete = await self._backend.has_all_trades(pair, trader or self._trader, milliseconds(start_ms, "start_ms"))
+        return ProfitAndLoss.of(await self.pair(pair), trader or self.trader, trades, complete)
 
     # --- accounts -----------------------------------------------------------------------------------------------------
 
@@ -545,9 +564,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
 
     async def sleep(self, seconds: float) -> None:
         """Let time pass. A client waits, and an ``Exchange`` advances its clock."""
-        if not 0 <= seconds < float("inf"):
-            raise ValueError(f"seconds must be a finite number from 0, not {seconds}")
-        await self._backend.sleep(seconds)
+        await self._backend.sleep(duration(seconds, "seconds"))
 
     def time_ms(self) -> int:
         """Return the time of this machine, or of the clock of an ``Exchange``."""
@@ -560,9 +577,10 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
             return await self._run_with_new_key(command)
 
     async def _history(
-        self, table: str, pair: str | None, start_ms: int | None, end_ms: int | None, limit: int | None, more: Document
-    ) -> list[Document]:
-        parameters = {"pair": pair, "start_ms": start_ms, "end_ms": end_ms, **more}
+        self, table: str, pair: str | None, start: Time | None, end: Time | None, limit: int | None, more: Document
+    ) -> Iterable[Document]:
+        period = {"start_ms": milliseconds(start, "start_ms"), "end_ms": milliseconds(end, "end_ms")}
+        check_selection(parameters := {"pair": pair, **period, **more})
         return await self._backend.history(table, parameters, _limit(limit))
 
 
@@ -581,11 +599,6 @@ def _count(step: Step, value: Amount | None, what: str) -> int | None:
     return None if value is None else step.count(value, what)
 
 
-def _check_id(id: object) -> None:
-    if type(id) is not int and not isinstance(id, str):
-        raise TypeError(f"id must be an int, such as result.order_id, or a client order id, not a {type(id).__name__}")
-
-
 def _position(start: object) -> Start:
     """Check the start of a stream. After a trip through JSON, its tuples are lists."""
     match start:
@@ -599,12 +612,12 @@ def _position(start: object) -> Start:
 
 
 def _limit(limit: int | None) -> int | None:
-    if limit is not None and (type(limit) is not int or limit < 1):
+    if limit is not None and limit < 1:
         raise ValueError(f"limit must be an integer from 1, or None for all rows, not {limit!r}")
     return limit
 
 
 def _depth(depth: int) -> int:
-    if type(depth) is not int or not 1 <= depth <= MAX_DEPTH:
+    if not 1 <= depth <= MAX_DEPTH:
         raise ValueError(f"depth must be an integer from 1 to {MAX_DEPTH}, not {depth!r}")
     return depth

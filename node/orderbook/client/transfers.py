@@ -17,12 +17,14 @@ from orderbook.book import (
     TransferType,
     VoidWithdrawal,
 )
+from orderbook.client.arguments import Time, check_selection, checks_arguments, duration, milliseconds
 from orderbook.client.backend import BaseClient, Document
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import Amount
 from orderbook.client.records import Transfer, Withdrawal
 
 
+@checks_arguments
 class AsyncTransfers(BaseClient):
     """The methods for transfers. Reads are strong. docs/venue/money.md lists the roles that may call each method."""
 
@@ -33,7 +35,7 @@ class AsyncTransfers(BaseClient):
         asset: str,
         *,
         reference: str | None = None,
-        time_ms: int | None = None,
+        time_ms: Time | None = None,
         reason: str = "",
     ) -> Transfer:
         """Add to a balance: ``deposit("alice", "1000", "USDC")``.
@@ -55,7 +57,7 @@ class AsyncTransfers(BaseClient):
         asset: str,
         *,
         reference: str | None = None,
-        time_ms: int | None = None,
+        time_ms: Time | None = None,
         reason: str = "",
     ) -> Transfer:
         """Hold a part of the free balance until the request is settled or voided. The arguments are as for ``deposit``.
@@ -72,7 +74,7 @@ class AsyncTransfers(BaseClient):
         Raises TimeoutError after ``timeout`` seconds, and ApiRejected with the code "not_held" if it is not open, or
         "withdrawals_frozen".
         """
-        deadline_ms = self._backend.time_ms() + timeout * 1000
+        deadline_ms = self._backend.time_ms() + duration(timeout, "timeout") * 1000
         while True:
             left = max(deadline_ms - self._backend.time_ms(), 0) / 1000
             found = await self._find(reference, left)
@@ -109,7 +111,7 @@ class AsyncTransfers(BaseClient):
         *,
         reason: str,
         reference: str | None = None,
-        time_ms: int | None = None,
+        time_ms: Time | None = None,
     ) -> Transfer:
         """Move free amounts between accounts: ``move([("@fees", "alice", "3", "USDC")], reason="rebate")``.
 
@@ -132,11 +134,13 @@ class AsyncTransfers(BaseClient):
 
         Other roles than trader get those of all traders if neither this call nor the client names one.
         """
+        check_selection({"trader": trader or self._trader})
         answer = await self._backend.withdrawals(trader or self._trader)
         return [await self._withdrawal(row, answer["incarnation"]) for row in answer["withdrawals"]]
 
-    def _identity(self, reference: str | None, time_ms: int | None) -> tuple[str, int]:
+    def _identity(self, reference: str | None, time: Time | None) -> tuple[str, int]:
         """A reference with a default time would be credited again when it is repeated after it was forgotten."""
+        time_ms = milliseconds(time, "time_ms")
         if reference is None and time_ms is None:
             return self._backend.new_reference(), self._backend.time_ms()
         if reference is None or time_ms is None:
@@ -159,6 +163,7 @@ class AsyncTransfers(BaseClient):
         return Transfer(event.reference, event.type, event.status, event.transfer_ms, result.incarnation, is_new)
 
     async def _find(self, reference: str, wait: float) -> Transfer | None:
+        check_selection({"reference": reference})
         answer = await self._backend.transfer(reference, wait)
         found, incarnation = answer["transfer"], answer["incarnation"]
         if found is None:

@@ -10,8 +10,11 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 
 import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
 
-from orderbook import Client
+from orderbook import Client, Exchange
+from support.client import odd_values
 from support.client.contract import TradingContract
 from support.client.programs import python
 from support.paths import ROOT
@@ -34,12 +37,31 @@ class TestClient(TradingContract):
     pass
 
 
+def test_a_backtest_and_a_group_accept_the_same_values(venue: Client) -> None:
+    exchange = Exchange((), accounts=True, start_ms=venue.time_ms())
+    for each in (exchange, venue):
+        odd_values.prepare(each)
+
+    @settings(max_examples=300, deadline=None)
+    @given(st.sampled_from(odd_values.ARGUMENTS), st.sampled_from(odd_values.ODD_VALUES) | st.text(max_size=3))
+    @example(("trades", "start_ms"), 1.0)
+    @example(("trades", "end_ms"), -1)
+    @example(("order", "id"), "a b")
+    @example(("balances", "trader"), "x" * 300)
+    @example(("open_orders", "after"), "1")
+    @example(("traders", "after"), "x" * 300)
+    def compare(argument: tuple[str, str], value: object) -> None:
+        assert odd_values.outcome(exchange, *argument, value) == odd_values.outcome(venue, *argument, value)
+
+    compare()
+
+
 async def test_the_market_maker_trades_in_a_backtest_and_on_a_group(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     example, report = (
         ROOT / "examples/market_maker.py",
-        r"(\d+) trades, position -?\d+\.\d+ ETH, profit -?\d+\.\d+ USDC\n",
+        r"(?s).*\nprofit +-?[\d.]+ USDC\n.*\ntrades +(\d+)\n.*\ncomplete +yes\n",
     )
     assert int(re.fullmatch(report, await python(example))[1]) > 20
     async with sandbox(tmp_path, "--nodes", 1) as group:

@@ -8,9 +8,13 @@ from __future__ import annotations
 
 import pickle
 import secrets
+from dataclasses import replace
+from datetime import UTC, datetime
 from decimal import Decimal, localcontext
 from typing import Any, NamedTuple
+from uuid import uuid4
 
+import numpy
 import pytest
 
 from orderbook import ApiRejected, CommandRejected, Trading
@@ -143,6 +147,61 @@ class TradingContract:
             venue.deposit(market.alice, "0.001", market.base)
             assert venue.balances(trader=market.alice)[market.base].total == Decimal("100.001")
 
+    def test_values_of_numpy_times_with_a_zone_and_uuids_are_accepted(self, venue: Trading, market: Market) -> None:
+        pair, alice, name = numpy.str_(market.pair), numpy.str_(market.alice), uuid4()
+        end = datetime.fromisoformat("2100-01-01T09:00:00.0019+09:00")
+        terms: dict[str, Any] = {"time_in_force": "gtd", "expires": end, "post_only": numpy.True_, "trader": alice}
+        id = venue.place("ask", pair, numpy.int64(2), 3000, client_order_id=name, **terms).order_id
+        order = venue.order(name, trader=alice)
+        assert (order.id, order.client_order_id, order.expires) == (id, str(name), 4_102_444_800_001)
+        venue.cancel(numpy.int64(id), trader=alice)
+        assert not venue.execute(PlaceOrder(Order(None, pair, "ask", numpy.int64(5), numpy.int32(1), alice))).rejected
+        period = {"start_ms": datetime(2020, 1, 1, tzinfo=UTC), "end_ms": end, "limit": numpy.int64(1)}
+        assert [each.id for each in venue.past_orders(pair, trader=alice, **period)] == [id]
+        with pytest.raises(ValueError, match="start_ms needs a time zone"):
+            venue.trades(pair, start_ms=end.replace(tzinfo=None))
+        with pytest.raises(TypeError, match=r"start_ms must be an int or a datetime with a time zone, not 1\.0"):
+            venue.trades(pair, start_ms=1.0)
+
+    def test_results_read_well(self, venue: Trading, market: Market) -> None:
+        pair, base, _, alice, bob = market
+        asked = [venue.place("ask", pair, quantity, price, trader=alice) for quantity, price in ((1, 3000), (2, 3001))]
+        bid = venue.place("bid", pair, 3, 3001, trader=bob)
+        assert repr(bid) == f"<CommandResult {bid}>"
+        assert (asked[0].average_price, bid.average_price) == (None, Decimal("3000.66666667"))
+        assert bid.average_price == venue.order(bid.order_id).average_price
+        assert [venue.trades(pair, trader=name)[0].side for name in (alice, bob, "")] == ["ask", "bid", None]
+        assert str(venue.balances(trader=bob)[base].held) == str(venue.trades(pair)[0].bid_fee) == "0"
+
+    def test_profit_and_loss_follow_the_average_cost(self, venue: Trading, market: Market) -> None:
+        pair, base, quote, alice, bob = market
+        venue.deposit(bob, 10, base)
+
+        def trade(side: str, quantity: int, price: int) -> tuple[Any, ...]:
+            venue.place("ask" if side == "bid" else "bid", pair, quantity, price, trader=alice)
+            venue.place(side, pair, quantity, price, trader=bob)
+            found = venue.profit_and_loss(pair, trader=bob)
+            return found.position, found.average_cost, found.realized, found.unrealized
+
+        assert venue.profit_and_loss(pair, trader=bob).profit == 0
+        assert trade("bid", 1, 100) == (1, 100, 0, 0)
+        assert trade("bid", 3, 120) == (4, 115, 0, 20)
+        assert trade("ask", 1, 110) == (3, 115, -5, -15)
+        assert trade("ask", 5, 50) == (-2, 50, -200, 0)
+        venue.change_pair(pair, taker_fee="1%")
+        assert trade("bid", 1, 40) == decimals("-1.01", "50", "-190.1", "10.1")
+        assert str(venue.profit_and_loss(pair, trader=bob)).splitlines()[7:] == [
+            f"fees          0.4 {quote}",
+            f"profit        -180.4 {quote}",
+            f"volume        860 {quote}",
+            "trades        5",
+            "maker share   0.0%",
+            "taker share   100.0%",
+            "complete      yes",
+        ]
+        assert venue.profit_and_loss(pair, trader=alice).maker_share == 1
+        assert venue.profit_and_loss(pair, trader=bob, start_ms=venue.time_ms() + 60_000).trades == 0
+
     def test_buy_and_sell_are_accepted_in_any_case(self, venue: Trading, market: Market) -> None:
         venue.place_oco("Sell", market.pair, 1, 3000, trigger_price=2000, time_in_force="GTC", trader=market.alice)
         bought = venue.place("buy", market.pair, 2, 3000, time_in_force="IOC", trader=market.bob)
@@ -161,7 +220,7 @@ class TradingContract:
             with pytest.raises(ValueError, match="side must be one of buy, sell, bid, ask, not 'long'"):
                 venue.place("long", market.pair, 1, 1, key=key)
         for call in (venue.cancel, venue.order):
-            with pytest.raises(TypeError, match=r"id must be an int, such as result\.order_id"):
+            with pytest.raises(TypeError, match=r"id must be an int or .*, not a result; pass its order_id"):
                 call(venue.cancel_all())
         with pytest.raises(ValueError, match="unknown asset USCD"):
             venue.deposit(market.bob, 1, "USCD")
@@ -329,7 +388,8 @@ class TradingContract:
         trades = venue.trades(pair)
         assert [trade.trade_id for trade in trades] == [*range(1, count + 1)]
         assert (trades[1].price, trades[1].quantity, trades[1].bid_fee) == decimals("3000.01", "0.01", "0")
-        assert venue.trades(pair, start_ms=0) == venue.trades(pair, trader=bob) == trades
+        assert venue.trades(pair, start_ms=0) == trades
+        assert venue.trades(pair, trader=bob) == [replace(trade, side=Side.BID) for trade in trades]
         assert (venue.trades(pair, limit=1001), venue.trades(pair, start_ms=0, limit=2)) == (trades[-1001:], trades[:2])
         assert venue.trades(pair, end_ms=trades[0].time_ms - 1) == venue.trades(pair, own=True) == []
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from copy import deepcopy
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
@@ -27,6 +28,12 @@ class Incarnation(_Engine):
         self.has_seen_archive = True  # since the start of the node
         self.origin: SimpleNamespace | None = None
 
+    def fork(self) -> _Engine:
+        """Return a copy of the book and the log."""
+        other = _Engine(START_MS)
+        other.__setstate__(deepcopy(self.__getstate__()))
+        return other
+
     @property
     def safe_index(self) -> int:
         return len(self.archived.entries) if self.has_seen_archive and not self.is_demoted else 0
@@ -38,7 +45,7 @@ class Incarnation(_Engine):
     def successor(self, state: _Engine | None = None) -> Incarnation:
         """Fence this incarnation, and take over from its archive, or from an earlier ``fork``."""
         self.is_fenced = True
-        start, new = (state or self.archived).fork(), Incarnation(self.name + "+")
+        start, new = deepcopy(state or self.archived), Incarnation(self.name + "+")
         new.machine, new.entries, new.now_ms = start.machine, start.entries, self.now_ms
         new.machine.taken_over(new._context(), (), 1)
         new.archive()
@@ -46,7 +53,7 @@ class Incarnation(_Engine):
 
     def restore_volumes(self, backup: _Engine) -> None:
         """Return to an earlier ``fork`` as the same incarnation, as a group without an archive can."""
-        copy = backup.fork()
+        copy = deepcopy(backup)
         self.machine, self.entries = copy.machine, copy.entries
         self.archive()
 

@@ -7,7 +7,16 @@ from collections.abc import Awaitable, Callable, Sequence
 from decimal import Decimal
 from typing import Protocol, Self
 
-from orderbook.addons.population.traders import MAX_TRADERS, MIN_TRADERS, Decision, Population, Quote, Terms
+from orderbook.addons.population.traders import (
+    MAX_TRADERS,
+    MIN_TRADERS,
+    USUAL,
+    Conditions,
+    Decision,
+    Population,
+    Quote,
+    Terms,
+)
 from orderbook.book import Accepted, Assets, Balances, CommandResult, Pairs, RejectReason, TopOfBook
 from orderbook.book.messages.queries import PairView
 from orderbook.client.errors import CommandRejected, OutcomeUnknown, Unavailable
@@ -49,13 +58,15 @@ class PopulationRun:
     The methods get the client for reads and the sender as arguments, so that a run can be copied.
     """
 
-    def __init__(self, pairs: Sequence[PairView], seed: int, size: int, warn: Callable[[str], None]) -> None:
+    def __init__(
+        self, pairs: Sequence[PairView], seed: int, size: int, warn: Callable[[str], None], conditions: Conditions
+    ) -> None:
         self.pairs = [pair.pair for pair in pairs]
         self.accepted = 0
         self.fills = 0
         self.problems: Counter[str] = Counter()
-        self._warn, self._seed, self._size = warn, seed, size
-        self._populations = [Population(seed, size, terms_of(pair)) for pair in pairs]
+        self._warn, self._seed, self._size, self._conditions = warn, seed, size, conditions
+        self._populations = [Population(seed, size, terms_of(pair), conditions) for pair in pairs]
         self._decimals: dict[str, int] = {}  # by asset
         self._funds: Counter[str] = Counter()
         for pair in pairs:
@@ -72,6 +83,7 @@ class PopulationRun:
         seed: int,
         size: int,
         warn: Callable[[str], None],
+        conditions: Conditions = USUAL,
     ) -> Self:
         """Create a run in ``pairs``, or in all. With accounts, fund its traders.
 
@@ -83,7 +95,7 @@ class PopulationRun:
         chosen = [view for view in await client.query(Pairs()) if view.pair in names or not (names or view.delisted)]
         if not chosen:
             raise ValueError("simulated traders need a pair, and none is defined")
-        run = cls(chosen, seed, size, warn)
+        run = cls(chosen, seed, size, warn, conditions)
         if sender.deposit is not None and (assets := await client.query(Assets())) is not None:
             run._decimals = {asset.asset: asset.decimals for asset in assets}
             for trader in run._populations[0].traders:
@@ -106,7 +118,8 @@ class PopulationRun:
             return
         if top.revision > population.terms.revision:  # the pair was listed again, perhaps with other steps
             [view] = (view for view in await client.query(Pairs()) if view.pair == top.pair)
-            self._populations[self.pairs.index(top.pair)] = Population(self._seed, self._size, terms_of(view))
+            population = Population(self._seed, self._size, terms_of(view), self._conditions)
+            self._populations[self.pairs.index(top.pair)] = population
             return
         commands = population.step(Quote(*(levels[0][0] if levels else None for levels in (top.bids, top.asks))))
         short_of_funds = set()

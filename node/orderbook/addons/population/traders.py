@@ -47,6 +47,16 @@ class Terms(NamedTuple):
     revision: int = 0
 
 
+class Conditions(NamedTuple):
+    """Factors for the moves of the fair price, and for the distances of all orders from it."""
+
+    volatility: float = 1.0
+    spread: float = 1.0
+
+
+USUAL = Conditions()
+
+
 class Quote(NamedTuple):
     """The best prices of the book. None stands for an empty side."""
 
@@ -57,11 +67,11 @@ class Quote(NamedTuple):
 class Market:
     """What all traders of a pair observe. ``volatility`` is 1 on average."""
 
-    def __init__(self, random: Random, terms: Terms) -> None:
+    def __init__(self, random: Random, terms: Terms, conditions: Conditions) -> None:
         self.random = random
         self.fair = self.middle = float(terms.price)
         self.volatility = 1.0
-        self._terms = terms
+        self._terms, self._conditions = terms, conditions
 
     @property
     def point(self) -> float:
@@ -71,14 +81,14 @@ class Market:
         random, terms = self.random, self._terms
         self.middle = self.fair if quote.bid is None or quote.ask is None else (quote.bid + quote.ask) / 2
         self.volatility = self.volatility**0.997 * exp(random.gauss(0, 0.035))
-        news = random.gauss(0, 6 if random.random() < 0.002 else 0.5) * self.volatility
+        news = random.gauss(0, 6 if random.random() < 0.002 else 0.5) * self.volatility * self._conditions.volatility
         impact = 2 * tanh((self.middle - self.fair) / self.point / 40)  # bounded, since the book may be nearly empty
         reversion = (terms.price - self.fair) / 200_000
         self.fair = min(max(self.fair + (news + impact) * self.point + reversion, terms.min_price), terms.max_price)
 
     def order(self, trader: str, side: Side, points: float, size: float, time_in_force: TimeInForce) -> PlaceOrder:
         """Return an order that is ``points`` less aggressive than the fair price, of about ``size`` typical orders."""
-        terms, distance = self._terms, points * self.point
+        terms, distance = self._terms, points * self.point * self._conditions.spread
         price = floor(self.fair - distance) if side is Side.BID else ceil(self.fair + distance)
         price = min(max(price, terms.min_price), terms.max_price)
         quantity = ceil(terms.quantity * size * self.random.lognormvariate(0, 0.8))
@@ -144,7 +154,7 @@ class TrendFollower:
 class Population:
     """``size`` traders in a pair, at least ``MIN_TRADERS``. They have the same names in all pairs."""
 
-    def __init__(self, seed: int, size: int, terms: Terms) -> None:
+    def __init__(self, seed: int, size: int, terms: Terms, conditions: Conditions = USUAL) -> None:
         makers = max(1, size // TRADERS_PER_MAKER)
         self.terms = terms
         self.traders: list[MarketMaker | NoiseTrader | TrendFollower] = [
@@ -152,7 +162,7 @@ class Population:
             *(NoiseTrader(f"sim-noise-{number}") for number in range(1, size - makers)),
             TrendFollower("sim-trend", terms.price),
         ]
-        self._market = Market(Random(f"{seed} {terms.pair}"), terms)
+        self._market = Market(Random(f"{seed} {terms.pair}"), terms, conditions)
 
     def step(self, quote: Quote) -> list[Decision]:
         self._market.advance(quote)

@@ -7,6 +7,8 @@ The client encodes the body, and it stays encoded until ``OrderBook.apply`` read
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from numbers import Integral
+from operator import index
 from typing import Any
 
 import msgpack
@@ -41,10 +43,16 @@ def pack_command(row: tuple[Any, ...]) -> bytes:
         for field in row:
             if isinstance(field, list | tuple | dict):
                 raise TypeError(f"a field of a command must be a number or a text, not a {type(field).__name__}")
+        row = tuple(_plain(field) for field in row)
     packed: bytes = msgpack.packb(row)
     if len(packed) > MAX_COMMAND_BYTES:
         raise ValueError(f"a command can have at most {MAX_COMMAND_BYTES} bytes, not {len(packed)}")
     return packed
+
+
+def _plain(field: Any) -> Any:
+    """Convert an integer of numpy, which msgpack can't encode."""
+    return index(field) if isinstance(field, Integral) and type(field) is not bool else field
 
 
 def pack_batch(commands: Sequence[Command]) -> bytes:

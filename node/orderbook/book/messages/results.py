@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
+from decimal import Context, Decimal, localcontext
 from typing import Any, Generic
 
 from orderbook.book.messages.enums import OrderStatus
@@ -18,8 +19,11 @@ from orderbook.book.messages.events import (
     Report,
 )
 
+AVERAGE_PLACES = 6  # an average price has so many more than the tick
+_EXACT = Context(prec=150)
 
-@dataclass(slots=True)
+
+@dataclass(slots=True, repr=False)
 class CommandResult(Generic[Number]):
     """The events of a command in the order of the log. There is at least one.
 
@@ -68,6 +72,15 @@ class CommandResult(Generic[Number]):
         return [fill for fill in self.events if isinstance(fill, Fill) and id in (fill.bid_order_id, fill.ask_order_id)]
 
     @property
+    def average_price(self) -> Decimal | None:
+        """The mean price of ``fills``, weighted by their quantities, or None without fills."""
+        if not (fills := self.fills):
+            return None
+        with localcontext(_EXACT):
+            mean = Decimal(sum(fill.price * fill.quantity for fill in fills)) / sum(fill.quantity for fill in fills)
+            return mean.quantize(Decimal(fills[0].price).scaleb(-AVERAGE_PLACES))
+
+    @property
     def reports(self) -> list[Report[Number]]:
         """The execution reports of the order. For a repeated client order id, that of the first order if it is kept."""
         id, is_rejected = self.order_id, self.rejected is not None
@@ -84,6 +97,9 @@ class CommandResult(Generic[Number]):
         if isinstance(event, Cancelled):
             return f"order {event.order_id}: {_cancellation(event)}, {event.open} open"
         return f"order {event.order_id}: {', '.join(self._progress(event))}"
+
+    def __repr__(self) -> str:
+        return f"<CommandResult {self}>"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
         """Show one line in a notebook, instead of all events."""

@@ -146,8 +146,6 @@ class Remote:
     async def history(self, table: str, parameters: Mapping[str, Any], limit: int | None) -> list[Document]:
         """Read pages: forwards from ``start_ms``, or else backwards from the end."""
         query = dict(parameters)
-        if limit is None and query["start_ms"] is None:
-            query["start_ms"] = 0  # fails if retention has deleted some of the rows
         is_forwards = query["start_ms"] is not None
         rows: list[Document] = []
         while True:
@@ -161,6 +159,18 @@ class Remote:
                     logger.warning("the history has gaps, so %s may be missing; GET /v1/history lists them", table)
                 return rows
             query |= _next_page(table, page, is_forwards)
+
+    async def has_all_trades(self, pair: str, trader: str, start_ms: int | None) -> bool:
+        """Ask for the first trade by its id, which fails only if retention has deleted a trade of this trader."""
+        first = {"from_id": 1} if start_ms is None else {"start_ms": start_ms, "complete": "true"}
+        query = {"pair": pair, "own": "true", "trader": trader or None, "limit": 1, **first}
+        try:
+            answer = await self.connection.call("GET", "/v1/history/fills", query=query)
+        except ApiRejected as error:
+            if error.code != "not_retained":
+                raise
+            return False
+        return start_ms is not None or not answer["gaps"]
 
     async def withdrawals(self, trader: str) -> Document:
         """Read pages. If the incarnation changes meanwhile, begin again."""

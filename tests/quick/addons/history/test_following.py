@@ -230,8 +230,13 @@ async def test_retention_runs_and_a_client_learns_of_it(
         assert [trade.price for trade in await client.trades(PAIR, limit=1)] == [
             (await client.pair(PAIR)).tick.times(2)
         ]
+        kept = await client.trades(PAIR)
+        assert {trade.price for trade in kept} == {(await client.pair(PAIR)).tick.times(2)}
+        assert await client.past_orders(trader=kept[0].bid_trader)
+        assert not (await client.profit_and_loss(PAIR, trader=kept[0].bid_trader)).complete
+        assert (await client.profit_and_loss(PAIR, trader="newcomer")).complete
         with pytest.raises(ApiRejected) as raised:
-            await client.trades(PAIR)
+            await client.trades(PAIR, start_ms=0)
     assert raised.value.code == "not_retained"
 
 
