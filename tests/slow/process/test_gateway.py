@@ -342,6 +342,7 @@ async def test_a_list_has_its_own_client_id_and_is_cancelled_as_a_whole(spot: Sp
 async def test_a_key_has_only_its_rights_and_its_traders_orders(spot: Spot) -> None:
     id = (await spot.alice.limit("BUY", 1, 100))["orderId"]
     check(await spot.bob("GET order", orderId=id), code=-2013)
+    check(await spot.bob("GET order", orderId=0), code=-1130)
     check(await spot.bob("DELETE order", orderId=id), code=-2011)
     check(await spot.client("read")("DELETE order", orderId=id), code=-2015)
     check(await spot.client("trade")("POST userDataStream"), code=-2015)

@@ -24,7 +24,7 @@ from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import MILLIONTH, Step
 from orderbook.client.routes import order_of
 
-_DERIVED_ID = re.compile(rf"{reports.DERIVED_ID}([0-9]{{1,16}})")
+_DERIVED_ID = re.compile(rf"{reports.DERIVED_ID}([1-9][0-9]{{0,15}})")
 _NO_SUCH_ORDER = "Order does not exist."  # clients compare this text
 _NO_RATES = {"maker": "0", "taker": "0", "buyer": "0", "seller": "0"}
 
@@ -40,6 +40,8 @@ class Named(NamedTuple):
         id, client_id = parameters.optional_integer(id_name), parameters.client_id(client_id_name)
         if id is None and client_id is None:
             raise SpotError(Code.MISSING_PARAMETER, f"one of the parameters {id_name} and {client_id_name} is required")
+        if id == 0:
+            raise SpotError(Code.INVALID_PARAMETER, f"{id_name} must be at least 1")
         if id is None and (derived := _DERIVED_ID.fullmatch(client_id or "")):
             return cls(min(int(derived[1]), MAX_INTEGER), None)
         return cls(id, client_id)
