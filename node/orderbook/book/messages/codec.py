@@ -52,7 +52,7 @@ def pack_command(row: tuple[Any, ...]) -> bytes:
 
 def _plain(field: Any) -> Any:
     """Convert an integer of numpy, which msgpack can't encode."""
-    return index(field) if isinstance(field, Integral) and type(field) is not bool else field
+    return field if type(field) in _SCALARS or not isinstance(field, Integral) else index(field)
 
 
 def pack_batch(commands: Sequence[Command]) -> bytes:
