@@ -281,6 +281,12 @@ class _Engine:
     async def settle(self) -> None:
         """No command is ever in flight."""
 
+    async def wait_for_abandoned(self) -> None:
+        """No call ends before its commands."""
+
+    def monotonic(self) -> float:
+        return self.now_ms / 1000
+
     async def sleep(self, seconds: float) -> None:
         await self.advance(seconds, lambda: False)
 

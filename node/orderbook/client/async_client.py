@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import os
+import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date
+from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
+from urllib.request import getproxies_environment
 
 import aiohttp
+from yarl import URL
 
 from orderbook.book import DropMailbox, MailboxView, Revoke, TokensRevoked
 from orderbook.client.backend import Consistency, Document, Start
@@ -21,6 +25,7 @@ from orderbook.client.transport.addresses import LOCAL_NODES, node_urls
 from orderbook.client.transport.feed import Feed
 from orderbook.client.transport.http import ANSWER_BYTES
 from orderbook.client.transport.mailboxes import MailboxSession
+from orderbook.client.transport.proxies import proxy_for
 from orderbook.client.transport.remote import HISTORY_ROWS, Remote, Settings
 from orderbook.protocol.feed_frames import FeedKind
 from raftgroup.lowlevel.client import SessionClient
@@ -62,15 +67,22 @@ class AsyncClient(AsyncTrading):
     server_name: the name in the nodes' certificates, if it differs from the host of the URL.
     credentials: replaces these four arguments, for example to use an SSL context.
     trader: the default of all methods; by default the subject of the token.
-    timeout: the time in seconds without an answer after which a call fails, with Unavailable or OutcomeUnknown.
+    timeout: the time in seconds after which a call fails, with Unavailable or OutcomeUnknown. A read that needs several
+        requests, and ``execute_many`` with over 1,000 commands, get this time for each answer. With 0, a request tries
+        each node once.
     attempt_timeout: the time in seconds to wait for one node before trying the next.
     cancel_on_disconnect: cancel the orders of this client when it is closed, when it gives up after ``timeout``, or
         when the group has had no contact with it for ``session_timeout_ms``. Orders with a ``key`` stay.
     tracer: receives a span for each batch of commands. The spans of the nodes are its children.
     http: a connection pool that several clients share. The client does not close it.
     answer_bytes: the maximum size of an HTTP answer. A read with a larger one raises ApiRejected.
+    use_proxy: follow the variables HTTPS_PROXY and NO_PROXY, except for this machine. It does not apply to ``http``.
 
-    It connects with its first call. Raises ValueError if a URL is invalid or a file can't be read.
+    If a call is cancelled or times out before its command was sent, the command is never sent. Otherwise strong reads
+    wait for its outcome (docs/trading/python.md).
+
+    It connects with its first call, and belongs to the event loop of that call. It closes itself when that loop ends,
+    or when it is no longer referenced. Raises ValueError if a URL is invalid or a file can't be read.
     """
 
     def __init__(
@@ -90,6 +102,7 @@ class AsyncClient(AsyncTrading):
         tracer: Tracer | None = None,
         http: aiohttp.ClientSession | None = None,
         answer_bytes: int = ANSWER_BYTES,
+        use_proxy: bool = True,
     ) -> None:
         if credentials is not None and (token, token_file, ca, server_name) != (None,) * 4:
             raise ValueError("credentials excludes token, token_file, ca and server_name")
@@ -102,11 +115,17 @@ class AsyncClient(AsyncTrading):
         times = timeout, attempt_timeout
         session = cancel_on_disconnect, session_timeout_ms
         urls = node_urls(nodes, credentials)
-        self._remote = Remote(Settings(urls, credentials, *times, *session, tracer, http, answer_bytes))
+        proxies = getproxies_environment() if use_proxy and http is None else {}
+        for url in urls:
+            proxy_for(URL(url), proxies)  # raises ValueError now instead of in a background task
+        self._remote = Remote(Settings(urls, credentials, *times, *session, tracer, http, answer_bytes, proxies))
+        self._finalizer = weakref.finalize(self, self._remote.close_soon, self._remote.close)
+        self._finalizer.atexit = False
         super().__init__(self._remote, trader)
 
     async def close(self) -> None:
         """Close all streams and connections. Commands without an answer fail with Unavailable or OutcomeUnknown."""
+        self._finalizer.detach()
         await self._remote.close()
 
     async def __aenter__(self) -> Self:
@@ -173,10 +192,11 @@ class AsyncClient(AsyncTrading):
     async def statuses(self) -> dict[str, GroupResponse | GroupError]:
         """Ask each node once, and return its status or the error by URL. This finds all nodes of a local group."""
         connection, found = self._remote.connection, dict[str, Any]()
+        seconds = min(self._remote.settings.attempt_timeout, connection.timeout or inf)
 
         async def ask(node: str) -> None:
             try:
-                answer = await connection.call("GET", "/v1/group", address=node, timeout=0)
+                answer = await connection.call("GET", "/v1/group", address=node, attempt_timeout=seconds, timeout=0)
                 connection.learn_nodes(node, answer)
                 found[node] = self._read("GroupResponse", answer)
             except GroupError as error:
@@ -355,6 +375,8 @@ class AsyncClient(AsyncTrading):
         Parameters with the value None are left out. ``key`` is an idempotency key; a change without one is retried only
         if it was not executed. ``node`` is the URL of the only node to ask.
         """
+        if method == "GET" and parameters is not None and parameters.get("consistency") == "strong":
+            return await self._remote.read(path, parameters, address=node, attempt_timeout=attempt_timeout)
         return await self._remote.connection.call(
             method, path, query=parameters, body=body, key=key, address=node, attempt_timeout=attempt_timeout
         )
@@ -362,7 +384,7 @@ class AsyncClient(AsyncTrading):
     def open_feed(self, kind: FeedKind, pair: str | None = None, *, start: Start = None, **options: Any) -> Feed[Any]:
         """Return a feed in ticks and lots. ``options`` are those of ``Feed``.
 
-        It connects in the background, and never gives up.
+        It connects in the background, and never gives up. It ends with this client, so keep a reference to the client.
         """
         return self._remote.open_feed(kind, pair, start, **options)
 

@@ -26,6 +26,7 @@ import asyncio
 import secrets
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from contextvars import ContextVar
 from decimal import Decimal
 from typing import Any, Literal, Protocol
 
@@ -51,6 +52,9 @@ Start = ResumeToken | EventSequence | None
 Result = CommandResult[Decimal]
 Document = dict[str, Any]
 
+# When the call that holds the command lock began. All its waits share one timeout, which counts from this time.
+call_started: ContextVar[float | None] = ContextVar("call_started", default=None)
+
 
 class Backend(Protocol):
     """A group, or a book in this process. All numbers are ticks, lots and units."""
@@ -63,7 +67,11 @@ class Backend(Protocol):
         ...
 
     async def settle(self) -> None:
-        """Wait until the commands that were submitted without a key have ended."""
+        """Wait until the commands that were submitted without a key have ended, and those of abandoned calls."""
+        ...
+
+    async def wait_for_abandoned(self) -> None:
+        """Wait for the outcome of commands that were sent before their call was cancelled or timed out."""
         ...
 
     async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
@@ -102,6 +110,10 @@ class Backend(Protocol):
 
     def time_ms(self) -> int: ...
 
+    def monotonic(self) -> float:
+        """Return the seconds of the clock for timeouts."""
+        ...
+
 
 class _CommandLock:
     """A fair lock, so that commands keep their order while one of them waits for a read or for its answer.
@@ -110,20 +122,23 @@ class _CommandLock:
     Otherwise each of them would wait for a whole timeout, one after the other.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, backend: Backend) -> None:
+        self._backend = backend
         self._lock = asyncio.Lock()
         self._outages = 0
         self._last_problem = ""
 
     async def __aenter__(self) -> None:
-        outages_before = self._outages
+        outages_before, started = self._outages, self._backend.monotonic()
         await self._lock.acquire()
         if self._outages != outages_before:
             self._lock.release()
             raise Unreachable({"not sent, because an earlier call has failed": self._last_problem}, "")
+        call_started.set(started)
 
     async def __aexit__(self, kind: object, error: BaseException | None, trace: object) -> None:
-        if isinstance(error, Unavailable | OutcomeUnknown):
+        call_started.set(None)
+        if error is not None and isinstance(error, Unavailable | OutcomeUnknown):
             self._outages, self._last_problem = self._outages + 1, str(error)
         self._lock.release()
 
@@ -136,7 +151,7 @@ class BaseClient:
         self._trader = trader
         self._backend = backend
         self._listing = Listing()
-        self._command_lock = _CommandLock()
+        self._command_lock = _CommandLock(backend)
 
     @property
     def trader(self) -> str:

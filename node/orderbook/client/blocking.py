@@ -3,22 +3,29 @@
 from __future__ import annotations
 
 import asyncio
+import atexit
 import os
 import threading
 import weakref
 from collections.abc import Callable, Coroutine, Iterable
+from concurrent.futures import Future
 from contextlib import suppress
 from functools import wraps
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from orderbook.book import Command, CommandResult
 from orderbook.client.async_client import AsyncClient
+from orderbook.client.errors import Unavailable
 from orderbook.client.streams import AsyncStream
 from orderbook.client.trading import AsyncTrading
+from orderbook.client.transport.batches import CLOSE_SECONDS
 from orderbook.protocol.market_data import ResumeToken
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+CANCEL_SECONDS = 1.0  # how long an interrupted call waits for its cancellation
+STOP_SECONDS = 2 * CLOSE_SECONDS + 1  # a function for tokens can block the thread for longer
 
 
 def _blocking(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
@@ -145,11 +152,13 @@ class Stream(Generic[T]):
 
     def next(self, timeout: float) -> T:
         """Return the next item, or raise TimeoutError after ``timeout`` seconds. An ``Exchange`` advances its clock."""
-        return self._client._wait(self._async.next(timeout))
+        self._client._wait(self._async._read_within(timeout))
+        return self._async._pop()
 
     def available(self) -> list[T]:
         """Return the items that have arrived, without waiting for more."""
-        return self._client._wait(self._async.available())
+        self._client._wait(self._async._read_available())
+        return self._async._pop_available()
 
     def close(self) -> None:
         """End the stream."""
@@ -158,9 +167,11 @@ class Stream(Generic[T]):
 
     def __next__(self) -> T:
         try:
-            return self._client._wait(self._async.__anext__())
+            if not self._async._converted:
+                self._client._wait(self._async._read())
         except StopAsyncIteration:
             raise StopIteration from None
+        return self._async._pop()
 
     def __iter__(self) -> Self:
         return self
@@ -178,7 +189,8 @@ class Client(Trading):
         with Client("https://node-1:8443,https://node-2:8443", token_file="token") as client:
             print(client.place("ask", "ETH/USDC", "2", "3005.00"))
 
-    Several threads may use it, and then their orders travel together. It also works in a notebook.
+    Several threads may use it, and then their orders travel together. It also works in a notebook, and in
+    handlers of ``atexit``. An exception from a signal handler, such as KeyboardInterrupt, cancels the waiting call.
     """
 
     _async: AsyncClient
@@ -187,7 +199,8 @@ class Client(Trading):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         self._async = AsyncClient(*arguments, **options)
         self._background = _Background(self._async)
-        self._close = weakref.finalize(self, self._background.stop)  # also runs when the program exits
+        self._finalizer = weakref.finalize(self, self._background.stop)
+        self._finalizer.atexit = False  # see ``_Exit``
 
     @property
     def nodes(self) -> list[str]:
@@ -223,49 +236,142 @@ class Client(Trading):
 
     def close(self) -> None:
         """Close all streams and connections. Commands without an answer fail with Unavailable or OutcomeUnknown."""
-        self._close()
+        self._background.stop()
+        self._finalizer.detach()
 
     def _wait(self, coroutine: Coroutine[Any, Any, T]) -> T:
         return self._background.run(coroutine)
+
+
+class _Call(Generic[T]):
+    """A coroutine that runs on the event loop while another thread waits for it.
+
+    It uses plain locks. An exception from a signal handler can leave a ``Future`` or an ``Event`` locked for ever.
+    """
+
+    def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
+        self.ended, self.cancelled = threading.Lock(), threading.Lock()
+        self.ended.acquire()
+        self.cancelled.acquire()
+        self._coroutine = coroutine
+        self._task: asyncio.Task[T] | None = None
+
+    def start(self) -> None:
+        self._task = asyncio.ensure_future(self._coroutine)
+        self._task.add_done_callback(lambda _: self.ended.release())
+
+    def cancel(self) -> None:
+        def on_end(task: asyncio.Task[T]) -> None:
+            if not task.cancelled():
+                task.exception()  # the caller has another exception, so asyncio need not log this one
+            self.cancelled.release()
+
+        if self._task is None:
+            self._coroutine.close()
+            self.cancelled.release()
+        else:
+            self._task.cancel()
+            self._task.add_done_callback(on_end)
+
+    def result(self) -> T:
+        assert self._task is not None
+        try:
+            return self._task.result()
+        except asyncio.CancelledError:
+            raise ClientClosed("this client was closed during the call; a command may have been executed") from None
+        except Unavailable as error:
+            raise error.with_traceback(None) from None  # the frames of the client would only hide the message
+        finally:
+            self._task = None  # the traceback of its error refers to this object
+
+
+class _Loop(asyncio.SelectorEventLoop):
+    """Resolves names in daemon threads. The default executor fails in handlers of ``atexit``, and delays the exit."""
+
+    def run_in_executor(self, executor: Any, job: Callable[..., T], *arguments: Any) -> asyncio.Future[T]:  # type: ignore[override]
+        result: Future[T] = Future()
+        result.set_running_or_notify_cancel()
+
+        def run() -> None:
+            try:
+                result.set_result(job(*arguments))
+            except Exception as error:  # noqa: BLE001 - the caller gets it
+                result.set_exception(error)
+
+        try:
+            threading.Thread(target=run, name="orderbook resolver", daemon=True).start()
+        except RuntimeError:  # Python 3.12 starts no thread once the program exits
+            run()
+        return asyncio.wrap_future(result, loop=self)
+
+
+class _Exit:
+    """Closes the open clients after all handlers of ``atexit``, so that any of these can still cancel orders.
+
+    ``atexit`` can't place a handler after those that were registered earlier. But it releases the arguments of its
+    handlers after the last one has run, and while threads still work.
+    """
+
+    def __init__(self, running: set[_Background]) -> None:
+        self._running = running
+
+    def __del__(self) -> None:
+        for background in list(self._running):
+            background.stop()
+
+
+_running: set[_Background] = set()
+atexit.register(id, _Exit(_running))
 
 
 class _Background:
     """A thread with the event loop of a client. It holds no reference to the ``Client``, so that one can be freed."""
 
     def __init__(self, client: AsyncClient) -> None:
-        self._loop = asyncio.new_event_loop()
+        self._loop = _Loop()
         self._stopping = asyncio.Event()
         self._lock = threading.RLock()  # no call may be scheduled after the stop
         self._is_stopped = False
         self._pid = os.getpid()
         self._thread = threading.Thread(target=self._serve, args=(client,), name="orderbook client", daemon=True)
         self._thread.start()
+        _running.add(self)
 
     def run(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        if os.getpid() != self._pid or threading.current_thread() is self._thread:
+            coroutine.close()
+            raise RuntimeError("a client can't be used in a forked process, or by its function for tokens")
+        call = _Call(coroutine)
         try:
-            if os.getpid() != self._pid or threading.current_thread() is self._thread:
-                raise RuntimeError("a client can't be used in a forked process, or by its function for tokens")
             with self._lock:
                 if self._is_stopped:
+                    coroutine.close()
                     raise ClientClosed("this client is closed")
-                future = asyncio.run_coroutine_threadsafe(coroutine, self._loop)
-        except RuntimeError:
-            coroutine.close()
+                self._loop.call_soon_threadsafe(call.start)
+            call.ended.acquire()
+        except BaseException:  # a signal handler can raise any exception
+            self._cancel(call)
             raise
-        try:
-            return future.result()
-        except KeyboardInterrupt:
-            future.cancel()
-            raise
+        return call.result()
 
     def stop(self) -> None:
         if os.getpid() != self._pid:  # the loop and its sockets belong to the parent
             return
         with self._lock:
             self._is_stopped = True
-            self._loop.call_soon_threadsafe(self._stopping.set)
+            with suppress(RuntimeError):  # an earlier call has ended the loop
+                self._loop.call_soon_threadsafe(self._stopping.set)
         if threading.current_thread() is not self._thread:  # the garbage collector can call this on any thread
-            self._thread.join()
+            self._thread.join(STOP_SECONDS)
+        _running.discard(self)
+
+    def _cancel(self, call: _Call[Any]) -> None:
+        """Cancel a call, and wait for that, so that its command is not sent after the program has moved on."""
+        with self._lock:
+            if self._is_stopped:
+                return
+            self._loop.call_soon_threadsafe(call.cancel)
+        call.cancelled.acquire(timeout=CANCEL_SECONDS)
 
     def _serve(self, client: AsyncClient) -> None:
         async def until_stopped() -> None:

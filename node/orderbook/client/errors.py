@@ -15,6 +15,7 @@ A demoted group rejects every command with a RequestRejected whose ``outcome`` i
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -31,6 +32,7 @@ __all__ = [
 ]  # fmt: skip
 
 UNAUTHORIZED = (401, 403)
+_SANDBOX_NODE = re.compile(r"http://(127\.0\.0\.1|localhost):844[345]")  # where ``orderbook sandbox`` listens
 
 
 class CommandRejected(RequestRejected):
@@ -93,6 +95,10 @@ class Unreachable(Unavailable):
         self.problems = dict(problems)
 
     def __str__(self) -> str:
+        is_absent = (_SANDBOX_NODE.fullmatch(node) and "Cannot connect" in why for node, why in self.problems.items())
+        if self.problems and all(is_absent):
+            advice = "Start a group on this machine with `orderbook sandbox`, or name the nodes of your group."
+            return f"no node is running at {', '.join(sorted(self.problems))}\n{advice}"
         return "; ".join(f"{address}: {problem}" for address, problem in self.problems.items())
 
     def __reduce__(self) -> tuple[Any, ...]:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Awaitable, Callable
+from itertools import takewhile
 from typing import Any, Generic, Protocol, Self, TypeVar
 
 from orderbook.book import Side
@@ -34,14 +34,15 @@ class AsyncStream(Generic[T]):
 
     Iterating waits for the next item. It raises ``Gap`` if no node has the next items any more, and ``Reset`` if the
     group was recovered from a lost majority; the iteration can be continued after both. A call that fails or is
-    cancelled loses no item. A stream has one reader at a time. It is a context manager, and is closed with its client.
+    cancelled loses no item. A stream has one reader at a time. It is a context manager, and is closed with its client
+    or when it is no longer referenced.
     """
 
     def __init__(self, items: Items, convert: Callable[[Any], Awaitable[T]]) -> None:
         self._items = items
         self._convert = convert
         # Items and errors that have left the feed but have not reached the caller, each with the token before it
-        self._converted: deque[tuple[T | FeedBroken, ResumeToken | None]] = deque()
+        self._converted: list[tuple[T | FeedBroken, ResumeToken | None]] = []
         self._unconverted: tuple[Any, ResumeToken | None] | None = None
         self._is_reading = False
 
@@ -58,21 +59,13 @@ class AsyncStream(Generic[T]):
 
     async def next(self, timeout: float) -> T:
         """Return the next item. Raises TimeoutError after ``timeout`` seconds, and EOFError if the stream is closed."""
-        if not self._converted and self._unconverted is None:
-            await self._items.wait(max(timeout, 0))
-        try:
-            return await anext(self)
-        except StopAsyncIteration:
-            raise EOFError("this stream is closed") from None
+        await self._read_within(timeout)
+        return self._pop()
 
     async def available(self) -> list[T]:
         """Return the items that have arrived, without waiting for more."""
-        while self._unconverted is not None or self._items.buffered:
-            await self._read()
-        found: list[T] = []
-        while self._converted and not (found and isinstance(self._converted[0][0], FeedBroken)):
-            found.append(self._pop())
-        return found
+        await self._read_available()
+        return self._pop_available()
 
     async def close(self) -> None:
         """End the stream."""
@@ -86,6 +79,23 @@ class AsyncStream(Generic[T]):
 
     async def __aexit__(self, *error: object) -> None:
         await self.close()
+
+    # Reading and returning are separate steps. The blocking ``Stream`` waits only for the first one, so an exception
+    # from a signal handler leaves the items here.
+
+    async def _read_within(self, timeout: float) -> None:
+        if self._converted:
+            return
+        if self._unconverted is None:
+            await self._items.wait(max(timeout, 0))
+        try:
+            await self._read()
+        except StopAsyncIteration:
+            raise EOFError("this stream is closed") from None
+
+    async def _read_available(self) -> None:
+        while self._unconverted is not None or self._items.buffered:
+            await self._read()
 
     async def _read(self) -> None:
         """Move one item from the feed to ``_converted``."""
@@ -102,10 +112,21 @@ class AsyncStream(Generic[T]):
             self._is_reading = False
 
     def _pop(self) -> T:
-        item, _ = self._converted.popleft()
-        if isinstance(item, FeedBroken):
-            raise item
-        return item
+        item, _ = self._converted[0]
+        is_error = isinstance(item, FeedBroken)
+        del self._converted[0]  # Python runs no signal handler between here and the return
+        if is_error:
+            raise item  # type: ignore[misc]
+        return item  # type: ignore[return-value]
+
+    def _pop_available(self) -> list[T]:
+        """Return the items before the next error. Raise that error if there are none."""
+        found = list(takewhile(lambda item: not isinstance(item, FeedBroken), (item for item, _ in self._converted)))
+        if self._converted and not found:
+            return [self._pop()]
+        count = len(found)
+        del self._converted[:count]
+        return found  # type: ignore[return-value]
 
 
 class LiveBook:

@@ -278,6 +278,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         """Cancel all open orders and waiting stops of a trader, in one pair or in all."""
 
         async def command() -> Command:
+            await self._backend.wait_for_abandoned()  # it must not overtake an order with a key
             return CancelAll(trader or self._trader, await self._checked_pair(pair))
 
         return await self._run(command, key)

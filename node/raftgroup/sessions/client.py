@@ -13,6 +13,8 @@ Rules:
    ``Unavailable("overloaded")``.
 5. If a node is overloaded, the client waits for all outstanding replies. Then it starts again with a window of one
    batch, which grows by one with each answer. Repeating the whole window would add to the overload.
+6. A caller can remove commands from a batch until it is sent for the first time, see ``submit``. Such a batch stays in
+   the queue while ``can_send`` returns False, or while an earlier batch is being retried.
 
 A session can also be continued by another process, see ``resume``.
 """
@@ -37,6 +39,7 @@ _RETRIED = (Outcome.SEQUENCE_GAP, Outcome.SESSION_UNKNOWN)
 _NUMBER_NOT_USED = (Outcome.NOT_OWNER, Outcome.NOT_PERMITTED, Outcome.MALFORMED, Outcome.DEMOTED, Outcome.REVOKED)
 
 Answered = Callable[[Any, GroupError | None], None]
+Finalize = Callable[[], tuple[int, bytes]]
 
 
 class SessionLost(OutcomeUnknown):
@@ -84,10 +87,12 @@ class _Batch(Struct):
     body: bytes
     done: Answered
     context: Context | None
+    finalize: Finalize | None  # None once it was called
     first: int = 0
     attempt: int = 0  # the last one in this session; 0 before the first
     outstanding: int = 0  # attempts without an answer
     lost_answer: bool = False  # an attempt ended in OutcomeUnknown
+    has_failed: bool = False  # an attempt ended in any error
     answered: bool = False
 
     @property
@@ -107,12 +112,14 @@ class SessionClient:
         cancel_on_close: bool = False,
         window: int = 64,
         max_waiting_bytes: int = 64 << 20,
+        can_send: Callable[[], bool] = lambda: True,
     ) -> None:
         self.session = 0  # its id, or 0 if none is open
         self.timeout_ms = timeout_ms  # as the group has granted it
         self.retries = 0  # batches that were sent more than once, for statistics
         self._runtime = runtime
         self._transport = transport
+        self._can_send = can_send
         self._requested_timeout_ms = timeout_ms
         self._cancel_on_close = cancel_on_close
         self._window = self._max_window = window
@@ -138,8 +145,18 @@ class SessionClient:
         """The number of batches without an answer."""
         return len(self._queue) + sum(not batch.answered for batch in self._flight)
 
-    def submit(self, commands: int, body: bytes, done: Answered, context: Context | None = None) -> None:
+    def submit(
+        self,
+        commands: int,
+        body: bytes,
+        done: Answered,
+        context: Context | None = None,
+        finalize: Finalize | None = None,
+    ) -> None:
         """Execute a batch exactly once. ``done`` is called with its answer, or with the error.
+
+        ``finalize`` is called just before the batch gets its numbers and is sent for the first time. It returns the
+        number and the body of the commands that are still wanted. If none is, the batch fails with Unavailable.
 
         Raises ValueError if a log entry can't contain the batch.
         """
@@ -154,7 +171,7 @@ class SessionClient:
             done(None, Unavailable("overloaded"))
             return
         self._waiting_bytes += len(body)
-        self._queue.append(_Batch(commands, body, done, context))
+        self._queue.append(_Batch(commands, body, done, context, finalize))
         self._advance()
 
     def reserve(self, done: Callable[[Opened | None, GroupError | None], None]) -> None:
@@ -202,7 +219,7 @@ class SessionClient:
             done()
 
     def reconnected(self) -> None:
-        """The transport is connected again: send the batches without an answer now instead of later."""
+        """Send the batches without an answer now. Call it after a new connection, or when ``can_send`` changes."""
         self._backoff.reset()
         if self._keeping_alive is not None:  # the disconnection may have used up most of the timeout
             self._keep_alive()
@@ -210,6 +227,8 @@ class SessionClient:
             self._retry.cancel()
             self._retry = None
             self._resend()
+        elif self._queue:
+            self._advance()
 
     # --- sending ------------------------------------------------------------------------------------------------------
 
@@ -223,7 +242,17 @@ class SessionClient:
                 self._open()
             return
         while self._queue and len(self._flight) < self._window and not self._is_blocked():
-            batch = self._queue.popleft()
+            batch = self._queue[0]
+            if batch.finalize is not None:
+                if not self._can_send() or (self._flight and self._flight[0].has_failed):
+                    return
+                self._waiting_bytes -= len(batch.body)
+                (batch.commands, batch.body), batch.finalize = batch.finalize(), None
+                self._waiting_bytes += len(batch.body)
+            self._queue.popleft()
+            if not batch.commands:
+                self._end(batch, None, Unavailable("stopped"))
+                continue
             batch.first = self._next_number
             self._next_number += batch.commands
             self._flight.append(batch)
@@ -290,6 +319,7 @@ class SessionClient:
                 executed = error.outcome is Outcome.RESULT_DROPPED
                 self._finish(batch, None, OutcomeUnknown(str(error)) if executed or batch.may_be_executed else error)
                 return
+        batch.has_failed = True
         batch.lost_answer = batch.lost_answer or isinstance(error, OutcomeUnknown)
         if attempt == batch.attempt and self._lost is None:
             if isinstance(error, Unavailable) and error.reason == "overloaded":

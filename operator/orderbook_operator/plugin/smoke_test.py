@@ -194,7 +194,7 @@ async def _trade(endpoints: Endpoints, tokens: dict[str, str], deadline: Deadlin
     nodes, credentials = endpoints.addresses, endpoints.credentials
     try:
         async with (
-            AsyncClient(nodes, credentials=credentials, timeout=deadline.left) as observer,
+            AsyncClient(nodes, credentials=credentials, timeout=deadline.left, use_proxy=False) as observer,
             asyncio.timeout(deadline.left),
         ):
             while PAIR not in await observer.pairs():  # noqa: ASYNC110 - a ready group may not have defined it yet
@@ -202,7 +202,7 @@ async def _trade(endpoints: Endpoints, tokens: dict[str, str], deadline: Deadlin
             fills = await observer.fills(PAIR)
             for trader, side in (("smoke-test-maker", Side.ASK), ("smoke-test-taker", Side.BID)):
                 own = ClientCredentials(tokens[trader], tls=credentials.tls, server_name=credentials.server_name)
-                async with AsyncClient(nodes, credentials=own, timeout=deadline.left) as client:
+                async with AsyncClient(nodes, credentials=own, timeout=deadline.left, use_proxy=False) as client:
                     await client.place(side, PAIR, QUANTITY, PRICE, key=new_key())
                 typer.echo(f"{trader}: {side} {QUANTITY} {PAIR} at {PRICE}")
             fill = await anext(fills)

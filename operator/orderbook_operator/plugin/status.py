@@ -118,7 +118,9 @@ async def query_nodes(endpoints: Endpoints) -> tuple[dict[str, Json], dict[str, 
 
     async def ask(name: str, url: str) -> None:
         try:
-            async with AsyncClient(url, credentials=endpoints.credentials, timeout=QUERY_SECONDS) as client:
+            async with AsyncClient(
+                url, credentials=endpoints.credentials, timeout=QUERY_SECONDS, use_proxy=False
+            ) as client:
                 documents[name] = await client.request("GET", "/v1/group")
         except GroupError as error:
             problems[name] = str(error)

@@ -124,7 +124,7 @@ async def test_requests_are_retried_while_the_token_can_be_renewed(guarded: Guar
     file = tmp_path / "token"
     expired = MINTER.token("trader", "alice", now=time.time() - 7200)
     file.write_text(expired)
-    async with AsyncClient(guarded.url, token_file=file, timeout=0.1) as impatient:
+    async with AsyncClient(guarded.url, token_file=file, timeout=0) as impatient:
         with pytest.raises(NotAuthorized, match="the token has expired"):
             await impatient.pairs()
     async with AsyncClient(guarded.url, token_file=file, timeout=SECONDS) as client:

@@ -58,7 +58,11 @@ class OwnClients:
             else:
                 credentials = credentials_of(name, self._trust, self._issuer)
             self._clients[name] = AsyncClient(
-                self._admin.nodes, credentials=credentials, timeout=self._timeout, cancel_on_disconnect=True
+                self._admin.nodes,
+                credentials=credentials,
+                timeout=self._timeout,
+                cancel_on_disconnect=True,
+                use_proxy=False,
             )
         return self._clients[name]
 

@@ -68,7 +68,7 @@ def population(
             await trading
         return running
 
-    done = run(node, job, timeout=timeout, cancel_on_disconnect=True)
+    done = run(node, job, timeout=timeout, cancel_on_disconnect=True, use_proxy=False)
     problems = "".join(f", {number} {problem}" for problem, number in done.problems.items())
     typer.echo(f"{done.accepted} orders, {done.fills} fills{problems}")
 

@@ -30,6 +30,7 @@ from typing import Any, Generic, Protocol, Self, TypeVar
 from orderbook.book import Side
 from orderbook.book.messages.levels import LevelChange
 from orderbook.book.messages.raw_events import KIND, LAYOUTS, typed
+from orderbook.client.transport.background import BackgroundTask
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest, unpack_feed_frame
 from orderbook.protocol.market_data import (
     BookDelta,
@@ -148,8 +149,7 @@ class Feed(Generic[T]):
         self._live = False
         self._closed = False
         self._conditions = Conditions()
-        self._task = runtime.spawn(self._run(), f"{kind} feed")
-        self._task.add_done_callback(self._on_end)
+        self._task = BackgroundTask(runtime, self._run, f"{kind} feed", self._on_error)
 
     # --- for applications ---------------------------------------------------------------------------------------------
 
@@ -221,7 +221,7 @@ class Feed(Generic[T]):
         """Stop reading. The iteration still returns the items that were received."""
         if not self._closed:
             self._closed = True
-            self._task.cancel()
+            self._task.stop()
             self._conditions.check()
 
     # --- connections --------------------------------------------------------------------------------------------------
@@ -250,11 +250,10 @@ class Feed(Generic[T]):
             elif turn % len(self._source.addresses) == 0 and not self._oldest_at:
                 await asyncio.sleep(backoff.next())
 
-    def _on_end(self, task: asyncio.Future[None]) -> None:
+    def _on_error(self, error: Exception) -> None:
         """After a bug, the reader must get the error instead of waiting for ever."""
-        if not task.cancelled() and (error := task.exception()) is not None:
-            self._closed = True
-            self._put(error, self._next)
+        self._closed = True
+        self._put(error, self._next)
 
     def _request(self) -> FeedRequest:
         wanted = self._kind, self._pair, self._next, self._incarnation

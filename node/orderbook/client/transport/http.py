@@ -3,12 +3,15 @@
 A request goes to the node that answered last. If this node is down, not ready, or not the leader where one is needed,
 the request goes to another one.
 
-A request is retried for up to ``timeout`` seconds if that is safe. Retrying a read is always safe. Orders and other
-changes have an idempotency key, so the group executes them once, however often they arrive. The few changes without a
-key are retried only if they were not executed.
+A request ends within ``timeout`` seconds, and is retried if that is safe. Retrying a read is always safe. Orders and
+other changes have an idempotency key, so the group executes them once, however often they arrive. The few changes
+without a key are retried only if they were not executed.
 
 If a node limits the rate of this client (status 429), the client waits as long as the node requests, and doesn't try
 another node in the meantime.
+
+If a call with a command and a key is cancelled while the command may be executed, the request continues in the
+background until its timeout. ``wait_for_abandoned`` waits for such requests. Other cancelled calls send nothing more.
 """
 
 from __future__ import annotations
@@ -18,10 +21,12 @@ import json
 import re
 import ssl
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from math import inf
 from typing import Any
 
 import aiohttp
+from aiohttp.abc import AbstractStreamWriter
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
 from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized, Unreachable, advice_for
@@ -38,10 +43,11 @@ RETRY_AFTER_BOUNDS = (0.05, 10.0)  # seconds; the Retry-After header is clamped 
 ANSWER_BYTES = 64 << 20  # far more than the largest answer of a node
 # The error codes for a request that a node of another version may not understand
 NOT_UNDERSTOOD = ("invalid_request", "invalid_query", "not_found", "method_not_allowed")
+_LAST_ATTEMPT_SHARE = 0.1  # of the timeout; an attempt with less time would often end with an unknown outcome
 _CHUNK_BYTES = 1 << 16
 _REJECTED_BY_GROUP = 422  # final for all attempts with the same key; other rejections come from a single node
 _NOT_EXECUTED_CODES = ("snapshot_failed",)  # for any other code, status 500 means outcome unknown
-_NOT_SENT = (aiohttp.ClientConnectorError, aiohttp.InvalidURL)
+_NOT_SENT = (aiohttp.ClientConnectorError, aiohttp.ClientHttpProxyError, aiohttp.InvalidURL)
 _TLS_CONTEXT = re.compile(r" ssl:(<[^>]*>|\w+)")  # in messages of aiohttp; it contains a memory address
 
 
@@ -70,7 +76,7 @@ class _NotExecuted(Exception):
 class HttpConnection:
     """Sends requests to the nodes at ``addresses``, which are URLs.
 
-    timeout: the time in seconds after which a request is not retried any more.
+    timeout: the time in seconds after which a request fails. With 0, each node gets one attempt.
     attempt_timeout: the time in seconds to wait for the answer of one node.
     answer_bytes: the maximum size of an answer. A read with a larger one raises ApiRejected.
 
@@ -99,6 +105,7 @@ class HttpConnection:
         self._credentials = credentials
         self._attempt_timeout = attempt_timeout
         self._answer_bytes = answer_bytes
+        self._abandoned: set[asyncio.Task[None]] = set()
 
     async def call(
         self,
@@ -111,6 +118,7 @@ class HttpConnection:
         address: str | None = None,
         attempt_timeout: float | None = None,
         timeout: float | None = None,
+        started: float | None = None,
     ) -> Document:
         """Send a request and return the JSON document of the answer.
 
@@ -118,12 +126,38 @@ class HttpConnection:
         body: a document for JSON, or bytes of msgpack.
         key: the idempotency key.
         address: send the request to this node only.
+        attempt_timeout: for a request that takes long. It extends a shorter timeout.
+        started: the monotonic time from which the timeout counts, if the caller has already waited.
 
         Raises ApiRejected, Unavailable and OutcomeUnknown.
         """
         checked = None if key is None else checked_key(key)
         request = _Request(method, path, query or {}, body, checked, attempt_timeout or self._attempt_timeout)
-        return await self._send_with_retries(request, address, self.timeout if timeout is None else timeout)
+        if seconds := self.timeout if timeout is None else timeout:
+            seconds = max(seconds, attempt_timeout or 0)
+            request.deadline = (self._runtime.monotonic() if started is None else started) + seconds
+            request.last_attempt_at = request.deadline - _LAST_ATTEMPT_SHARE * seconds
+        try:
+            return await self._send_with_retries(request, address)
+        except asyncio.CancelledError:
+            if request.key is not None and (request.is_written or request.maybe_executed) and not self._http.closed:
+                self._abandoned.add(task := self._runtime.spawn(self._finish(request, address), "abandoned request"))
+                task.add_done_callback(self._abandoned.discard)
+            raise
+
+    async def wait_for_abandoned(self, timeout: float) -> None:
+        """Wait until the requests of cancelled calls have ended. Raises Unreachable after ``timeout`` seconds."""
+        if self._abandoned and (await asyncio.wait(self._abandoned, timeout=timeout))[1]:
+            raise Unreachable({self.address: "no answer to the command of a cancelled call"}, "")
+
+    def close(self) -> None:
+        """Stop the requests of cancelled calls."""
+        for task in self._abandoned:
+            task.cancel()
+
+    async def _finish(self, request: _Request, address: str | None) -> None:
+        with suppress(GroupError):  # the caller learns the outcome from a read, or by repeating the key
+            await self._send_with_retries(request, address)
 
     @contextmanager
     def reading(self, failure: type[GroupError] = GroupError) -> Iterator[None]:
@@ -133,26 +167,22 @@ class HttpConnection:
         except (ValueError, TypeError, LookupError) as error:
             raise failure(unreadable(error, self.node_version)) from error
 
-    async def _send_with_retries(self, request: _Request, address: str | None, timeout: float) -> Document:
-        """Try the nodes in turn, or only ``address``, while that is safe and ``timeout`` lasts."""
-        until = self._runtime.monotonic() + timeout
+    async def _send_with_retries(self, request: _Request, address: str | None) -> Document:
+        """Try the nodes in turn, or only ``address``, while that is safe and the request has time."""
         backoff = Backoff(self._runtime.random)
         node = address or self.address
         nodes = 1 if address is not None else len(self.addresses)
         problems: dict[str, str] = {}  # the last one of each node
         reason = ""  # of the last Unavailable
-        maybe_executed = ""  # why an attempt may have executed the request
         unauthorized: ApiRejected | None = None
         attempts = 0
-        while True:
-            if self._http.closed:
-                raise _outcome_unknown("the client was closed", request) if maybe_executed else Unavailable("stopped")
+        while not self._http.closed:
             leader, pause = None, 0.0
             try:
                 document = await self._send(node, request)
             except _MaybeExecuted as error:
                 problems[node] = str(error)
-                maybe_executed = str(error) if request.writes else ""
+                request.maybe_executed = str(error) if request.writes else ""
                 if not request.repeatable:
                     raise OutcomeUnknown(f"{node}: {error}") from error
             except _NotExecuted as error:
@@ -160,32 +190,44 @@ class HttpConnection:
                 reason, leader, pause = error.reason or reason, error.leader, error.pause
             except ApiRejected as error:
                 problems[node] = str(error)
-                if error.status != 401 or not self._credentials.renewable:
-                    if maybe_executed and error.status != _REJECTED_BY_GROUP:
-                        why = f"{node}: {error}; an earlier attempt: {maybe_executed}"
-                        raise _outcome_unknown(why, request) from error
-                    raise
-                self._credentials.on_rejected()
-                unauthorized = error  # the token may be renewed soon, or this node doesn't have the new key yet
+                self._raise_if_final(error, node, request)
+                unauthorized = error
             else:
                 self.address = self.address if address else node
                 return document
-            attempts += 1
-            if address is None and not pause:
-                found = await self._address_of(leader) if leader is not None else None
-                node = found or self._after(node)
-            if attempts >= nodes and self._runtime.monotonic() >= until:
-                if maybe_executed:
-                    raise _outcome_unknown(maybe_executed, request)
+            attempts, request.is_written = attempts + 1, False
+            if pause:
+                pause *= 1.0 + self._runtime.random.random() / 4
+            else:
+                pause = backoff.next() if attempts % nodes == 0 else 0.0
+                found = await self._address_of(leader, request.deadline) if leader and address is None else None
+                node = address or found or self._after(node)
+            is_late = self._runtime.monotonic() + pause >= request.last_attempt_at
+            if is_late or (request.deadline == inf and attempts >= nodes):
+                self.address = self.address if address else node  # a silent node must not use up the next call too
+                if request.maybe_executed:
+                    raise _outcome_unknown(request.maybe_executed, request)
                 raise unauthorized or Unreachable(problems, reason)
             if pause:
-                await asyncio.sleep(pause * (1.0 + self._runtime.random.random() / 4))
-            elif attempts % nodes == 0:
-                await asyncio.sleep(backoff.next())
+                await asyncio.sleep(pause)
+        raise _outcome_unknown("the client was closed", request) if request.maybe_executed else Unavailable("stopped")
+
+    def _raise_if_final(self, error: ApiRejected, node: str, request: _Request) -> None:
+        """Raise a rejection, unless the token may be renewed soon, or this node doesn't have the new key yet."""
+        if error.status == 401 and self._credentials.renewable:
+            self._credentials.on_rejected()
+        elif request.maybe_executed and error.status != _REJECTED_BY_GROUP:
+            why = f"{node}: {error}; an earlier attempt: {request.maybe_executed}"
+            raise _outcome_unknown(why, request) from error
+        else:
+            raise error
 
     async def _send(self, address: str, request: _Request) -> Document:
         """Send a request to one node. Raises ApiRejected, _NotExecuted and _MaybeExecuted."""
         options = self._credentials.request_options({KEY_HEADER: request.key} if request.key is not None else None)
+        seconds = min(request.timeout, request.deadline - self._runtime.monotonic())
+        if seconds <= 0:
+            raise _NotExecuted("not sent, because the call has used up its timeout")
         try:
             async with self._http.request(
                 request.method,
@@ -193,7 +235,7 @@ class HttpConnection:
                 params=request.parameters(),
                 **request.content(),
                 **options,
-                timeout=aiohttp.ClientTimeout(total=request.timeout),
+                timeout=aiohttp.ClientTimeout(total=seconds, ceil_threshold=inf),
                 allow_redirects=False,
                 middlewares=(_send_once,) if request.writes else None,
             ) as response:
@@ -205,7 +247,10 @@ class HttpConnection:
         except _NOT_SENT as error:
             raise _NotExecuted(connection_problem(error, address)) from error
         except TimeoutError as error:
-            raise _MaybeExecuted(f"no answer within {request.timeout:g} s") from error
+            is_unsent = isinstance(request.body, bytes) and not request.is_written
+            raise (_NotExecuted if is_unsent else _MaybeExecuted)(
+                f"no answer within {round(seconds, 1):g} s"
+            ) from error
         except (aiohttp.ClientError, OSError) as error:
             raise _MaybeExecuted(_lost_answer(error, address.partition(":")[0])) from error
 
@@ -218,9 +263,10 @@ class HttpConnection:
             document = {"code": "answer_too_large", "message": f"{error}; request less"}
             raise ApiRejected(response.status, document) from error
 
-    async def _address_of(self, name: str) -> str | None:
+    async def _address_of(self, name: str, deadline: float) -> str | None:
         """Return the address of the member with this name, or None if no known node has it."""
         request = _Request("GET", "/v1/group", {"consistency": "weak"}, None, None, self._attempt_timeout)
+        request.deadline = deadline
         asked: set[str] = set()
         while (
             not self._http.closed
@@ -271,8 +317,6 @@ async def read_text(response: aiohttp.ClientResponse, limit: int) -> str:
 
 
 class _Request:
-    __slots__ = ("body", "key", "method", "path", "query", "timeout")
-
     def __init__(
         self, method: str, path: str, query: Mapping[str, Any], body: Any, key: str | None, timeout: float
     ) -> None:
@@ -281,7 +325,10 @@ class _Request:
         self.query = query
         self.body = body
         self.key = key
-        self.timeout = timeout
+        self.timeout = timeout  # of an attempt
+        self.deadline = self.last_attempt_at = inf
+        self.is_written = False  # the present attempt has begun to write a body of bytes
+        self.maybe_executed = ""  # why an earlier attempt may have executed the request
 
     def parameters(self) -> dict[str, str]:
         """Return the query. Raises UnicodeEncodeError for invalid characters, which yarl would drop silently."""
@@ -293,7 +340,7 @@ class _Request:
     def content(self) -> dict[str, Any]:
         """Return the argument of aiohttp for the body."""
         if isinstance(self.body, bytes):
-            return {"data": aiohttp.BytesPayload(self.body, content_type=MSGPACK_TYPE)}
+            return {"data": _Body(self)}
         return {"json": self.body}
 
     @property
@@ -304,6 +351,18 @@ class _Request:
     def repeatable(self) -> bool:
         """Whether the request may be sent again although it may have been executed."""
         return not self.writes or self.key is not None
+
+
+class _Body(aiohttp.BytesPayload):
+    """Records when a command leaves the process. Until then, aiohttp only waits for a connection."""
+
+    def __init__(self, request: _Request) -> None:
+        super().__init__(request.body, content_type=MSGPACK_TYPE)
+        self._request = request
+
+    async def write_with_length(self, writer: AbstractStreamWriter, content_length: int | None) -> None:
+        self._request.is_written = True
+        await super().write_with_length(writer, content_length)
 
 
 def _outcome_unknown(why: str, request: _Request) -> OutcomeUnknown:
@@ -327,6 +386,8 @@ async def _send_once(request: aiohttp.ClientRequest, send: aiohttp.ClientHandler
 
 def connection_problem(error: Exception, address: str) -> str:
     """Describe why no connection was made. aiohttp has no message if the node closes it during the TLS handshake."""
+    if isinstance(error, aiohttp.ClientHttpProxyError):  # its text can contain the password of the proxy
+        return f"the proxy of HTTPS_PROXY rejects the connection with status {error.status}"
     cause = getattr(error, "os_error", None)
     is_handshake = isinstance(cause, ConnectionResetError | ssl.SSLError) and address.startswith("https:")
     if isinstance(cause, ssl.SSLCertVerificationError):

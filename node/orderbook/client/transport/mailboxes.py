@@ -66,7 +66,7 @@ class MailboxSession:
 
         The future has the first event of each. The events of delivered commands are items. It raises MailboxLost if
         the session has ended, and Unavailable or OutcomeUnknown after 10 seconds without an answer. All later calls
-        then fail in the same way.
+        then fail in the same way. Cancelling the future withdraws nothing, because later commands depend on these.
         """
         result: asyncio.Future[list[Answer]] = asyncio.get_running_loop().create_future()
         if self._failure is not None:
@@ -150,9 +150,8 @@ class MailboxSession:
         self._watch.cancel()
         self._fail(Unavailable("stopped"))
         try:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(CLOSE_SECONDS):
-                    await self._batches.settle()
+            with suppress(Unavailable):
+                await self._batches.settle(CLOSE_SECONDS)
         finally:
             await self._batches.close()
 

@@ -15,13 +15,13 @@ import logging
 import re
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from itertools import cycle
 
 import aiohttp
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
 from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized
+from orderbook.client.transport.background import BackgroundTask
 from orderbook.client.transport.http import connection_problem
 from orderbook.client.transport.websockets import HANDSHAKE_SECONDS, node_version_of, subprotocol_problem
 from orderbook.protocol.order_frames import (
@@ -85,6 +85,7 @@ class OrderStream:
     ) -> None:
         if not addresses:
             raise ValueError("an order stream needs the address of at least one node")
+        self.addresses = list(addresses)
         self.connections = 0  # statistics
         self.answers = 0  # replies other than Unavailable
         self.address = ""  # of the connected node
@@ -98,7 +99,6 @@ class OrderStream:
         self.ping_seconds = 5.0
         self._runtime = runtime
         self._http = http
-        self._addresses = list(addresses)
         self._credentials = credentials
         self._refused_by_node: ApiRejected | None = None
         self._failed_attempts = 0  # since the last connection
@@ -112,10 +112,10 @@ class OrderStream:
         self._idle: DialledSocket | None = None  # the connection, while ``_write`` waits
         self.is_connected = False
         self._unavailable_since: float | None = None
-        self._task = runtime.spawn(self._run(), "order stream")
+        self._task = BackgroundTask(runtime, self._run, "order stream")
 
     async def close(self) -> None:
-        self._task.cancel()
+        self._task.stop()
         self._fail_all("the client closed the stream")
 
     # --- SessionTransport ---------------------------------------------------------------------------------------------
@@ -176,7 +176,7 @@ class OrderStream:
 
     async def _run(self) -> None:
         backoff = Backoff(self._runtime.random)
-        for address in cycle(self._addresses):
+        for address in cycle(self.addresses):
             try:
                 async with asyncio.timeout(HANDSHAKE_SECONDS):
                     socket = await self._http.ws_connect(
@@ -209,7 +209,7 @@ class OrderStream:
                 self.is_connected = False
                 self._fail_all("the connection to the node broke")
                 self._failed_attempts += 1
-                if self._refused_by_node is not None and self._failed_attempts >= len(self._addresses):
+                if self._refused_by_node is not None and self._failed_attempts >= len(self.addresses):
                     self.refusal, self._refused_by_node = self._refused_by_node, None
                     self._refuse_reads()
                     self.on_refused()
@@ -253,11 +253,12 @@ class OrderStream:
                 elif kind in CLOSED_TYPES:
                     return None
         finally:
-            self._idle = None
+            self._idle, self.is_connected = None, False
             for task in tasks:
                 task.cancel()
-            with suppress(asyncio.CancelledError, ConnectionError, aiohttp.ClientError):
-                await asyncio.gather(*tasks)
+            for error in await asyncio.gather(*tasks, return_exceptions=True):
+                if isinstance(error, Exception) and not isinstance(error, ConnectionError | aiohttp.ClientError):
+                    raise error
 
     async def _check(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         """Close the connection if the node doesn't reply in time, or only with Unavailable."""

@@ -1,6 +1,9 @@
 """The backend of a client: a group. Commands travel in a session, reads over HTTP, and feeds over WebSockets.
 
 A command with an idempotency key needs no session. It travels over HTTP, as the same bytes.
+
+The connections belong to the event loop of the first call. They end with ``close``, with that loop, or when the client
+is no longer referenced.
 """
 
 from __future__ import annotations
@@ -9,8 +12,11 @@ import asyncio
 import logging
 import secrets
 import time
-from collections.abc import Awaitable, Mapping, Sequence
+import weakref
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property, partial
+from math import inf
 from typing import Any, NamedTuple
 
 import aiohttp
@@ -18,17 +24,20 @@ import aiohttp
 from orderbook.book import CancelAll, CancelOrder, Command, CommandResult, Fills, FinishedOrders, OpenOrders, Orders
 from orderbook.book.messages.codec import pack_batch
 from orderbook.client import routes
-from orderbook.client.backend import Consistency, Start
+from orderbook.client.backend import Consistency, Start, call_started
 from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import ApiRejected, OutcomeUnknown, Unreachable
 from orderbook.client.pairs import Listing
-from orderbook.client.transport.batches import Batches
+from orderbook.client.transport.background import SHUTDOWN_SECONDS
+from orderbook.client.transport.batches import BATCH_COMMANDS, Batches
 from orderbook.client.transport.feed import Feed
 from orderbook.client.transport.http import Document, HttpConnection
 from orderbook.client.transport.mailboxes import MailboxSession
 from orderbook.client.transport.order_stream import OrderStream
+from orderbook.client.transport.proxies import request_class
 from orderbook.client.transport.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import FeedKind
+from orderbook.protocol.market_data import ResumeToken
 from orderbook.protocol.versions import version_note
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.lowlevel.client import DialledSocket, SessionClient
@@ -54,6 +63,7 @@ class Settings(NamedTuple):
     tracer: Tracer | None
     http: aiohttp.ClientSession | None
     answer_bytes: int
+    proxies: Mapping[str, str]
 
 
 class Remote:
@@ -66,11 +76,15 @@ class Remote:
         self._feeds: list[Feed[Any]] = []
         self._sessions: list[tuple[SessionClient, OrderStream]] = []
         self._mailbox_sessions: list[MailboxSession] = []
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._lifetime: AsyncGenerator[None, None] | None = None
+        self._timeout = settings.timeout or settings.attempt_timeout
         self._is_closed = False
         self._failure: BaseException | None = None
 
     @cached_property
     def _runtime(self) -> AsyncioRuntime:
+        self.check_loop()
         return AsyncioRuntime(self._failed)
 
     @cached_property
@@ -88,21 +102,36 @@ class Remote:
 
     @property
     def connection(self) -> HttpConnection:
-        """Raises RuntimeError after ``close``, or after a bug in a background task."""
+        """Raises RuntimeError in another event loop, after ``close``, or after a bug in a background task."""
+        self.check_loop()
         if self._is_closed:
             raise RuntimeError("this client is closed")
         if self._failure is not None:
             raise RuntimeError("a background task of this client has failed") from self._failure
         return self._connection
 
+    def check_loop(self) -> None:
+        """Raise RuntimeError unless the running event loop is that of the first call."""
+        loop = asyncio.get_running_loop()
+        if self._loop is None and not self._is_closed:
+            self._loop, self._lifetime = loop, self._live()
+            with suppress(StopIteration):
+                self._lifetime.asend(None).send(None)
+        elif self._loop not in (None, loop):
+            raise RuntimeError(
+                "this client belongs to another event loop; create an AsyncClient in each asyncio.run, or use Client"
+            )
+
     def submit(self, commands: Sequence[Command], key: str | None) -> Awaitable[list[CommandResult[int]]]:
+        started = call_started.get() or self.monotonic()
         if key is not None:
             method = "DELETE" if isinstance(commands[0], CancelOrder | CancelAll) else "POST"  # a node prefers cancels
-            return self._execute_with_key(method, pack_batch(commands[:1]), key)
-        return self.batches().submit(commands)
+            return self._execute_with_key(method, pack_batch(commands[:1]), key, started)
+        return self.batches().submit(commands, started + self._timeout if len(commands) <= BATCH_COMMANDS else inf)
 
     def batches(self) -> Batches:
-        if self._batches is None or self._is_closed or self._failure is not None:
+        is_usable = not self._is_closed and self._failure is None and asyncio.get_running_loop() is self._loop
+        if self._batches is None or not is_usable:  # ``connection`` raises the reason
             settings, stream = self.settings, self._order_stream()
             # Leave a silent node while there is still time for another one.
             stream.reply_seconds = min(stream.reply_seconds, max(settings.attempt_timeout, settings.timeout / 2))
@@ -113,17 +142,31 @@ class Remote:
                 timeout_ms=settings.session_timeout_ms,
                 cancel_on_close=settings.cancel_on_disconnect,
             )
-            self._batches = Batches(self._runtime, stream, new_session, self._longest_wait, settings.tracer)
+            self._batches = Batches(self._runtime, stream, new_session, self._timeout, settings.tracer)
         return self._batches
 
     async def settle(self) -> None:
+        await self.wait_for_abandoned()
         if self._batches is not None:
-            await self._batches.settle()
+            await self._batches.settle(self._time_left(call_started.get() or self.monotonic()))
+
+    async def wait_for_abandoned(self, started: float | None = None) -> None:
+        started = started or call_started.get() or self.monotonic()
+        await self.connection.wait_for_abandoned(self._time_left(started))
+        if self._batches is not None:
+            await self._batches.wait_for_abandoned(self._time_left(started))
+
+    async def read(self, path: str, query: Mapping[str, Any], **options: Any) -> Document:
+        """Send a GET request. Unless it is weak, it sees the commands of abandoned calls that will ever be executed."""
+        started = call_started.get() or self.monotonic()
+        if query.get("consistency") != "weak":
+            await self.wait_for_abandoned(started)
+        return await self.connection.call("GET", path, query=query, started=started, **options)
 
     async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
         (path, parameters), read = routes.request_of_query(query)
         try:
-            answer = await self.connection.call("GET", path, query={**parameters, "consistency": consistency})
+            answer = await self.read(path, {**parameters, "consistency": consistency})
         except ApiRejected as error:
             if error.code not in _ABSENT or isinstance(query, OpenOrders):
                 raise
@@ -138,7 +181,7 @@ class Remote:
         return found, answer["index"]
 
     async def listing(self, consistency: Consistency) -> Listing:
-        answer = await self.connection.call("GET", "/v1/pairs", query={"consistency": consistency})
+        answer = await self.read("/v1/pairs", {"consistency": consistency})
         with self.connection.reading():
             decimals = None if answer["accounts"] == "none" else answer["decimals"]
             return Listing(routes.pairs_of(answer), decimals, answer["halted"])
@@ -150,7 +193,7 @@ class Remote:
         rows: list[Document] = []
         while True:
             size = HISTORY_ROWS if limit is None else min(HISTORY_ROWS, limit - len(rows))
-            answer = await self.connection.call("GET", f"/v1/history/{table}", query=query | {"limit": size})
+            answer = await self.read(f"/v1/history/{table}", query | {"limit": size})
             page = answer["records" if table == "audit" else table]
             wanted = [row for row in page if table == "candles" or _is_within(row, parameters)]
             rows = rows + wanted if is_forwards else wanted + rows
@@ -174,7 +217,7 @@ class Remote:
 
     async def withdrawals(self, trader: str) -> Document:
         """Read pages. If the incarnation changes meanwhile, begin again."""
-        read = partial(self.connection.call, "GET", "/v1/withdrawals")
+        read = partial(self.read, "/v1/withdrawals")
         query = {"trader": trader or None, "limit": routes.MAX_ROWS}
         answer = await read(query=query)
         while answer["more"]:
@@ -186,25 +229,29 @@ class Remote:
 
     async def transfer(self, reference: str, wait: float) -> Document:
         wait = min(wait, _LONGEST_POLL)
-        query, timeout = {"reference": reference, "wait_ms": round(wait * 1000)}, wait + self.settings.attempt_timeout
-        return await self.connection.call("GET", "/v1/transfer", query=query, attempt_timeout=timeout)
+        query = {"reference": reference, "wait_ms": round(wait * 1000)}
+        timeout = wait + min(self.settings.attempt_timeout, self._timeout)
+        return await self.read("/v1/transfer", query, attempt_timeout=timeout)
 
     def new_reference(self) -> str:
         return secrets.token_hex(16)
 
-    async def subscribe(self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None) -> Feed[Any]:
+    async def subscribe(
+        self, kind: FeedKind, pair: str | None, start: Start, trader: str | None = None
+    ) -> Subscription:
         feed = self.open_feed(kind, pair, start, trader=trader, known_only=True)
         try:
-            await feed.when(self._longest_wait).subscribed()
+            await feed.when(self._timeout).subscribed()
         except BaseException as error:
             await feed.close()
             if isinstance(error, TimeoutError):
                 raise Unreachable(feed.problems or {self.connection.address: "no answer"}, "") from None
             raise
-        return feed
+        return Subscription(self, feed)
 
     def open_feed(self, kind: FeedKind, pair: str | None, start: Start, **options: Any) -> Feed[Any]:
-        source = WebSocketFeedSource(self._http(), self.nodes(), self.settings.credentials)
+        nodes = self.nodes()  # raises if this client is closed, before a pool is opened
+        source = WebSocketFeedSource(self._http(), nodes, self.settings.credentials)
         feed: Feed[Any] = Feed(self._runtime, source, kind, pair=pair, start=start, **options)
         self._feeds = [*(each for each in self._feeds if not each.closed), feed]
         return feed
@@ -233,27 +280,54 @@ class Remote:
     def time_ms(self) -> int:
         return time.time_ns() // 1_000_000
 
+    def monotonic(self) -> float:
+        return self._runtime.monotonic()
+
     async def close(self) -> None:
-        if self._is_closed:
-            return
+        if not self._is_closed and self._lifetime is not None:
+            self.check_loop()
+            await self._lifetime.aclose()
         self._is_closed = True
+
+    def close_soon(self, close: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Run ``close`` on the event loop of this client. The garbage collector can call this on any thread."""
+
+        def start() -> None:
+            if not self._is_closed:
+                self._runtime.spawn(close(), "closing")
+
+        if self._loop is not None and not self._is_closed:
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._loop.call_later, SHUTDOWN_SECONDS, start)
+
+    async def _live(self) -> AsyncGenerator[None, None]:
+        """Close the connections when this generator is closed. An event loop does that after its tasks have ended."""
+        try:
+            yield
+        finally:
+            self._is_closed = True
+            try:
+                await self._close_streams()
+            finally:
+                if self._own_http is not None:
+                    await self._own_http.close()
+
+    async def _close_streams(self) -> None:
+        if "_connection" in vars(self):
+            self._connection.close()
         for feed in self._feeds:
             await feed.close()
         for session, stream in self._sessions:
             session.stop()
             await stream.close()
-        await asyncio.gather(*(each.close() for each in self._mailbox_sessions))
-        if self._batches is not None:
-            await self._batches.close()
-        if self._own_http is not None:
-            await self._own_http.close()
+        if closing := [each.close() for each in (*self._mailbox_sessions, self._batches) if each is not None]:
+            await asyncio.gather(*closing)
 
-    @property
-    def _longest_wait(self) -> float:
-        return max(self.settings.timeout, self.settings.attempt_timeout)
+    def _time_left(self, started: float) -> float:
+        return started + self._timeout - self.monotonic()
 
-    async def _execute_with_key(self, method: str, body: bytes, key: str) -> list[CommandResult[int]]:
-        answer = await self.connection.call(method, "/v1/commands", body=body, key=key)
+    async def _execute_with_key(self, method: str, body: bytes, key: str, started: float) -> list[CommandResult[int]]:
+        answer = await self.connection.call(method, "/v1/commands", body=body, key=key, started=started)
         with self._connection.reading(OutcomeUnknown):
             return [routes.result_of(answer)]
 
@@ -262,7 +336,9 @@ class Remote:
             return self.settings.http
         if self._own_http is None:
             pool = aiohttp.TCPConnector(limit=0)  # with a limit, open streams would block requests
-            self._own_http = aiohttp.ClientSession(connector=pool, ws_response_class=DialledSocket)
+            self._own_http = aiohttp.ClientSession(
+                connector=pool, ws_response_class=DialledSocket, request_class=request_class(self.settings.proxies)
+            )
         return self._own_http
 
     def nodes(self) -> list[str]:
@@ -274,8 +350,40 @@ class Remote:
         return OrderStream(self._runtime, self._http(), nodes, self.settings.credentials)
 
     def _failed(self, error: BaseException) -> None:
-        logger.critical("a background task of this client has failed: %s", error, exc_info=error)
-        self._failure = self._failure or error
+        if isinstance(error, Exception):  # SystemExit and KeyboardInterrupt come from a signal, and the task restarts
+            logger.critical("a background task of this client has failed: %s", error, exc_info=error)
+            self._failure = self._failure or error
+
+
+class Subscription:
+    """The ``Items`` of a feed. The task of the feed keeps it alive, so this closes it when its stream is dropped."""
+
+    def __init__(self, remote: Remote, feed: Feed[Any]) -> None:
+        self._remote = remote
+        self._feed = feed
+        weakref.finalize(self, remote.close_soon, feed.close).atexit = False
+
+    @property
+    def buffered(self) -> int:
+        if not (items := self._feed.buffered):
+            self._remote.check_loop()  # in another loop, no item would ever arrive
+        return items
+
+    @property
+    def token(self) -> ResumeToken | None:
+        return self._feed.token
+
+    def __anext__(self) -> Coroutine[Any, Any, Any]:
+        if not self._feed.buffered:
+            self._remote.check_loop()
+        return self._feed.__anext__()
+
+    async def wait(self, timeout: float) -> None:
+        if not self.buffered:
+            await self._feed.wait(timeout)
+
+    async def close(self) -> None:
+        await self._feed.close()
 
 
 def _next_page(table: str, page: list[Document], is_forwards: bool) -> Document:

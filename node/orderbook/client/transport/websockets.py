@@ -96,10 +96,11 @@ class WebSocketConnector:
         it gets another status, the reason no longer exists, for example because the pair was defined meanwhile. Then
         this raises ConnectionError, and the caller tries again.
         """
-        with suppress(aiohttp.ClientError, ValueError, KeyError, TypeError):
-            async with self._http.get(
-                f"{address}{path}", params=query, **self._credentials.request_options()
-            ) as response:
+        with suppress(aiohttp.ClientError, TimeoutError, ValueError, KeyError, TypeError):
+            async with (
+                asyncio.timeout(HANDSHAKE_SECONDS),
+                self._http.get(f"{address}{path}", params=query, **self._credentials.request_options()) as response,
+            ):
                 if response.status != status:
                     raise ConnectionError(
                         f"{address} rejected the stream with status {status}, then answered {response.status}"

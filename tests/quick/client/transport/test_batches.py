@@ -32,17 +32,20 @@ def bid_of_size(size: int) -> Order:
 class SessionDouble:
     """Executes a batch in an order book when the test calls ``answer``."""
 
+    session = 0
+
     def __init__(self) -> None:
         self.market = Market()
         self.batches: list[tuple[int, bytes, Any]] = []
         self.closed = False
 
-    def submit(self, commands: int, body: bytes, done: Any, context: object = None) -> None:
-        self.batches.append((commands, body, done))
+    def submit(self, commands: int, body: bytes, done: Any, context: object, finalize: Any) -> None:
+        self.batches.append((*finalize(), done))
 
-    def close(self, done: Any) -> None:
+    def close(self) -> None:
         self.closed = True
-        done()
+        for *_, done in self.batches:
+            done(None, OutcomeUnknown("the session was closed"))
 
     def answer(self, before: int = 0) -> None:
         commands, body, done = self.batches.pop(0)
@@ -55,7 +58,7 @@ class Producing:
     def __init__(self) -> None:
         self.runtime = VirtualRuntime()
         self.session = SessionDouble()
-        self.batches = Batches(self.runtime, AsyncMock(), lambda: self.session, 15.0, None)
+        self.batches = Batches(self.runtime, AsyncMock(), lambda can_send: self.session, 15.0, None)
 
     def execute(self, command: Any) -> asyncio.Task[Any]:
         async def only(results: asyncio.Future[list[Any]]) -> Any:
@@ -216,8 +219,10 @@ async def test_a_command_that_cannot_be_encoded_does_not_affect_the_others():
 
 async def test_close_sends_pending_orders_and_ends_the_session():
     producing = Producing()
-    producing.send(bid(1))
+    future = producing.send(bid(1))
     await producing.batches.close()
+    with pytest.raises(OutcomeUnknown):
+        await future
     assert [count for count, *_ in producing.session.batches] == [1]
     assert producing.session.closed
     assert msgpack.unpackb(producing.session.batches[0][1])[0][1] == 1

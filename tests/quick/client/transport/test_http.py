@@ -144,6 +144,43 @@ async def test_after_status_429_the_client_waits_and_uses_no_other_node(nodes, m
     assert 1.0 <= pauses[1] <= 1.25
 
 
+async def test_a_pause_beyond_the_timeout_ends_the_call_at_once(nodes) -> None:
+    node = FakeNode("a", (429, error("too_many_requests"), {"Retry-After": "10"}), OK)
+    with pytest.raises(Unavailable, match="too_many_requests"):
+        await read(await nodes(node, timeout=9.0))
+
+
+async def test_a_silent_node_gets_at_most_the_timeout_and_not_the_next_call(nodes) -> None:
+    silent, other = FakeNode("a", "hangs"), FakeNode("b", OK)
+    client = await nodes(silent, other, timeout=0.1, attempt_timeout=60)
+    with pytest.raises(Unreachable):
+        await read(client)
+    assert (other.got, client.address) == ([], other.url)
+
+
+async def test_a_cancelled_command_with_a_key_is_finished_before_a_strong_read(nodes) -> None:
+    node = FakeNode("a", "hangs", NOT_READY, OK, (200, {"pairs": [], "accounts": "none", "halted": False}))
+    await nodes(node)
+    async with AsyncClient(node.url) as client:
+        cancelling = asyncio.ensure_future(client.cancel_all(key="k"))
+        while not node.got:  # noqa: ASYNC110
+            await asyncio.sleep(0.005)
+        cancelling.cancel()
+        await asyncio.wait([cancelling])
+        await client.pairs()
+    assert [key for *_, key in node.got] == ["k", "k", "k", None]
+
+
+async def test_a_cancelled_command_with_a_key_that_found_no_node_is_never_sent(nodes) -> None:
+    node = FakeNode("a", (200, {"pairs": [], "accounts": "none", "halted": False}))
+    async with AsyncClient(f"127.0.0.1:{node._server.port}") as client:
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(client.cancel_all(key="k"), 0.05)
+        await nodes(node)
+        await client.pairs()
+    assert [key for *_, key in node.got] == [None]
+
+
 async def test_a_rejection_by_the_group_is_final(nodes) -> None:
     first, second = FakeNode("a", (422, error("rejected", reason="unknown_pair"))), FakeNode("b", OK)
     client = await nodes(first, second)
@@ -186,7 +223,7 @@ async def test_the_leader_is_found_by_its_name(nodes) -> None:
 
 async def test_the_error_names_a_leader_without_a_known_address(nodes) -> None:
     first = FakeNode("a", (421, error("not_leader", leader="elsewhere")))
-    client = await nodes(first, timeout=0.1)
+    client = await nodes(first, timeout=0.0)
     with pytest.raises(Unavailable) as raised:
         await without_key(client)
     assert raised.value.reason == "no_leader"
@@ -194,7 +231,7 @@ async def test_the_error_names_a_leader_without_a_known_address(nodes) -> None:
 
 
 async def test_the_error_names_all_unreachable_addresses(nodes) -> None:
-    client = await nodes(down=2, timeout=0.1)
+    client = await nodes(down=2, timeout=0.0)
     with pytest.raises(Unreachable) as raised:
         await with_key(client)
     assert all(address in str(raised.value) for address in client.addresses)
@@ -262,7 +299,7 @@ async def test_the_outcome_of_a_write_is_unknown_after_a_server_error(nodes, ans
     client = await nodes(first, second)
     assert await with_key(client) == {"index": 7}
     assert first.got[0] == second.got[0], "repeated with the same key"
-    client = await nodes(FakeNode("a", answer), timeout=0.1)
+    client = await nodes(FakeNode("a", answer), timeout=0.0)
     with pytest.raises(OutcomeUnknown):
         await with_key(client)
     with pytest.raises(OutcomeUnknown):
@@ -296,8 +333,8 @@ async def test_an_expired_token_leaves_the_outcome_of_an_earlier_attempt_unknown
     await nodes(node)
     async with aiohttp.ClientSession() as http:
         credentials = ClientCredentials(token_file=file)
-        addresses = [node.url] * 2  # each gets an attempt, even if the first one takes all the timeout
-        client = HttpConnection(AsyncioRuntime(failed), http, addresses, credentials, timeout=0.1)
+        addresses = [node.url] * 2  # each gets an attempt
+        client = HttpConnection(AsyncioRuntime(failed), http, addresses, credentials, timeout=0.0)
         with pytest.raises(OutcomeUnknown):
             await with_key(client)
         assert len(node.got) > 1

@@ -110,7 +110,8 @@ async def test_one_frame_answers_several_requests(start):
 
 
 def test_a_request_expires_15_seconds_after_the_first_check_that_follows_it():
-    stream, ended = OrderStream(Mock(spawn=lambda coroutine, name: coroutine.close()), None, ["http://a"]), []
+    runtime = Mock(spawn=lambda coroutine, name: coroutine.close() or Mock())
+    stream, ended = OrderStream(runtime, None, ["http://a"]), []
     stream.is_connected = True
     for now in (0, 1):
         stream.keep_alive(5, 0, lambda _, error, now=now: ended.append(now))
