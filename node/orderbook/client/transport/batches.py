@@ -48,8 +48,8 @@ class _Call:
 
     __slots__ = ("deadline", "error", "failed", "future", "results", "waiting")
 
-    def __init__(self, commands: int, deadline: float) -> None:
-        self.future: asyncio.Future[list[CommandResult[int]]] = asyncio.get_running_loop().create_future()
+    def __init__(self, future: asyncio.Future[list[Any]], commands: int, deadline: float) -> None:
+        self.future = future
         self.deadline = deadline
         self.results: list[Any] = [None] * commands
         self.waiting = commands
@@ -103,6 +103,7 @@ class Batches:
         read: Callable[[BatchAnswer, int], list[Any]] | None = None,
     ) -> None:
         self._runtime = runtime
+        self._loop = asyncio.get_running_loop()
         self._stream = stream
         self._new_session = partial(new_session, can_send=self._can_send)
         self._session = self._new_session()
@@ -139,7 +140,7 @@ class Batches:
         Raises OverflowError, TypeError or ValueError if a command can't be encoded. Then none of them is sent.
         """
         rows = [pack_command(command.encoded()) for command in commands]
-        call = _Call(len(rows), deadline)
+        call = _Call(self._loop.create_future(), len(rows), deadline)
         if len(rows) > 1 and self._next.rows and not self._fit(rows):
             self._send()
         for index, row in enumerate(rows):

@@ -126,7 +126,7 @@ class HttpConnection:
         body: a document for JSON, or bytes of msgpack.
         key: the idempotency key.
         address: send the request to this node only.
-        attempt_timeout: for a request that takes long. It extends a shorter timeout.
+        attempt_timeout: for a request that takes long. An attempt that has begun may then outlast ``timeout``.
         started: the monotonic time from which the timeout counts, if the caller has already waited.
 
         Raises ApiRejected, Unavailable and OutcomeUnknown.
@@ -134,9 +134,9 @@ class HttpConnection:
         checked = None if key is None else checked_key(key)
         request = _Request(method, path, query or {}, body, checked, attempt_timeout or self._attempt_timeout)
         if seconds := self.timeout if timeout is None else timeout:
-            seconds = max(seconds, attempt_timeout or 0)
-            request.deadline = (self._runtime.monotonic() if started is None else started) + seconds
-            request.last_attempt_at = request.deadline - _LAST_ATTEMPT_SHARE * seconds
+            started = self._runtime.monotonic() if started is None else started
+            request.deadline = started + max(seconds, attempt_timeout or 0)
+            request.last_attempt_at = started + (1 - _LAST_ATTEMPT_SHARE) * seconds
         try:
             return await self._send_with_retries(request, address)
         except asyncio.CancelledError:

@@ -256,9 +256,9 @@ class OrderStream:
             self._idle, self.is_connected = None, False
             for task in tasks:
                 task.cancel()
-            for error in await asyncio.gather(*tasks, return_exceptions=True):
-                if isinstance(error, Exception) and not isinstance(error, ConnectionError | aiohttp.ClientError):
-                    raise error
+            for outcome in await asyncio.gather(*tasks, return_exceptions=True):
+                if isinstance(outcome, Exception) and not isinstance(outcome, ConnectionError | aiohttp.ClientError):
+                    raise outcome
 
     async def _check(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         """Close the connection if the node doesn't reply in time, or only with Unavailable."""

@@ -208,7 +208,7 @@ class Remote:
         first = {"from_id": 1} if start_ms is None else {"start_ms": start_ms, "complete": "true"}
         query = {"pair": pair, "own": "true", "trader": trader or None, "limit": 1, **first}
         try:
-            answer = await self.connection.call("GET", "/v1/history/fills", query=query)
+            answer = await self.read("/v1/history/fills", query)
         except ApiRejected as error:
             if error.code != "not_retained":
                 raise
@@ -280,8 +280,9 @@ class Remote:
     def time_ms(self) -> int:
         return time.time_ns() // 1_000_000
 
-    def monotonic(self) -> float:
-        return self._runtime.monotonic()
+    @cached_property
+    def monotonic(self) -> Callable[[], float]:
+        return self._runtime.monotonic
 
     async def close(self) -> None:
         if not self._is_closed and self._lifetime is not None:
