@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from orderbook import AsyncClient, Client, Exchange, Trading
+from orderbook import AsyncClient, Client, Exchange, Stream, Trading
 from orderbook.book import Order, PlaceOrder
 from orderbook.client.trading import AsyncTrading
 from support.client.contract import TradingContract
@@ -259,3 +259,20 @@ def test_the_handler_of_a_signal_can_use_the_exchange() -> None:
         exchange.sleep(1)
     assert exchange.has_account("me")
     assert exchange.time_ms() >= start_ms + 2000
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")  # an interrupt can precede its start
+@pytest.mark.parametrize("read", [lambda fills: [fills.next(60)], lambda fills: [next(fills)], Stream.available])
+def test_an_interrupt_of_a_read_loses_no_item_of_a_stream(read: Callable[[Stream[Any]], list[Any]]) -> None:
+    exchange = simulated()
+    fills, found, interrupts = exchange.fills(), [], 0
+    for call in range(40):
+        exchange.place("ask", PAIR, "0.001", 1000, trader="sim-trend")
+        exchange.sleep(0.02)
+        try:
+            with signal_at(call, lambda *_: sys.exit()):
+                found += read(fills)
+        except SystemExit:
+            interrupts += 1
+    assert interrupts > 10
+    assert [fill.trade_id for fill in found + fills.available()] == [trade.trade_id for trade in exchange.trades(PAIR)]
