@@ -23,7 +23,7 @@ import ssl
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from math import inf
-from typing import Any
+from typing import Any, cast
 
 import aiohttp
 from aiohttp.abc import AbstractStreamWriter
@@ -34,7 +34,7 @@ from orderbook.protocol.order_frames import MSGPACK_TYPE
 from orderbook.protocol.versions import VERSION_HEADER, unreadable, version_note
 from raftgroup.backoff import Backoff
 from raftgroup.lowlevel.client import MAX_KEY_BYTES, GroupError, OutcomeUnknown, Unavailable, is_key
-from raftgroup.runtime import Runtime
+from raftgroup.runtime import Conditions, Runtime
 
 Document = dict[str, Any]
 
@@ -105,7 +105,8 @@ class HttpConnection:
         self._credentials = credentials
         self._attempt_timeout = attempt_timeout
         self._answer_bytes = answer_bytes
-        self._abandoned: set[asyncio.Task[None]] = set()
+        self._with_keys: dict[_Request, asyncio.Task[Any]] = {}  # in progress, each with the task that sends it
+        self._conditions = Conditions()
 
     async def call(
         self,
@@ -137,23 +138,39 @@ class HttpConnection:
             started = self._runtime.monotonic() if started is None else started
             request.deadline = started + max(seconds, attempt_timeout or 0)
             request.last_attempt_at = started + (1 - _LAST_ATTEMPT_SHARE) * seconds
+        if key is None:
+            return await self._send_with_retries(request, address)
+        self._with_keys[request] = cast("asyncio.Task[Any]", asyncio.current_task())
         try:
             return await self._send_with_retries(request, address)
         except asyncio.CancelledError:
-            if request.key is not None and (request.is_written or request.maybe_executed) and not self._http.closed:
-                self._abandoned.add(task := self._runtime.spawn(self._finish(request, address), "abandoned request"))
-                task.add_done_callback(self._abandoned.discard)
+            request.is_abandoned = bool(request.is_written or request.maybe_executed) and not self._http.closed
             raise
+        finally:
+            if request.is_abandoned:
+                task = self._with_keys[request] = self._runtime.spawn(self._finish(request, address), "request")
+                task.add_done_callback(lambda _: self._forget(request))
+            else:
+                self._forget(request)
 
     async def wait_for_abandoned(self, timeout: float) -> None:
         """Wait until the requests of cancelled calls have ended. Raises Unreachable after ``timeout`` seconds."""
-        if self._abandoned and (await asyncio.wait(self._abandoned, timeout=timeout))[1]:
-            raise Unreachable({self.address: "no answer to the command of a cancelled call"}, "")
+        # A task that was cancelled may not have run since, so its request is not marked yet.
+        requests = [each for each, task in self._with_keys.items() if each.is_abandoned or task.cancelling()]
+        try:
+            await self._conditions.until(lambda: self._with_keys.keys().isdisjoint(requests), timeout, "requests")
+        except TimeoutError:
+            raise Unreachable({self.address: "no answer to the command of a cancelled call"}, "") from None
 
     def close(self) -> None:
         """Stop the requests of cancelled calls."""
-        for task in self._abandoned:
-            task.cancel()
+        for request, task in self._with_keys.items():
+            if request.is_abandoned:
+                task.cancel()
+
+    def _forget(self, request: _Request) -> None:
+        del self._with_keys[request]
+        self._conditions.check()
 
     async def _finish(self, request: _Request, address: str | None) -> None:
         with suppress(GroupError):  # the caller learns the outcome from a read, or by repeating the key
@@ -327,6 +344,7 @@ class _Request:
         self.key = key
         self.timeout = timeout  # of an attempt
         self.deadline = self.last_attempt_at = inf
+        self.is_abandoned = False  # its call was cancelled, and it continues in the background
         self.is_written = False  # the present attempt has begun to write a body of bytes
         self.maybe_executed = ""  # why an earlier attempt may have executed the request
 

@@ -166,7 +166,6 @@ async def test_a_cancelled_command_with_a_key_is_finished_before_a_strong_read(n
         while not node.got:  # noqa: ASYNC110
             await asyncio.sleep(0.005)
         cancelling.cancel()
-        await asyncio.wait([cancelling])
         await client.pairs()
     assert [key for *_, key in node.got] == ["k", "k", "k", None]
 
