@@ -14,7 +14,6 @@ from decimal import Decimal, localcontext
 from typing import Any, NamedTuple
 from uuid import uuid4
 
-import numpy
 import pytest
 
 from orderbook import ApiRejected, CommandRejected, Trading
@@ -148,6 +147,7 @@ class TradingContract:
             assert venue.balances(trader=market.alice)[market.base].total == Decimal("100.001")
 
     def test_values_of_numpy_times_with_a_zone_and_uuids_are_accepted(self, venue: Trading, market: Market) -> None:
+        numpy = pytest.importorskip("numpy", reason="the group `dev` is not installed")
         pair, alice, name = numpy.str_(market.pair), numpy.str_(market.alice), uuid4()
         end = datetime.fromisoformat("2100-01-01T09:00:00.0019+09:00")
         terms: dict[str, Any] = {"time_in_force": "gtd", "expires": end, "post_only": numpy.True_, "trader": alice}
