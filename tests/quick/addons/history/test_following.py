@@ -346,6 +346,10 @@ async def test_without_an_archive_it_names_the_gap(tmp_path: Path, stack: AsyncE
     async with venue.following(database):
         prices = await venue.prices()
         [gap] = (await venue.history.status())["missing"]
+        http, nodes, credentials = venue.connection("admin")
+        async with AsyncClient(nodes, credentials=credentials, http=http) as client:
+            for start_ms, is_complete in ((None, False), (0, False), (client.time_ms() + 3_600_000, True)):
+                assert (await client.profit_and_loss(PAIR, trader="alice", start_ms=start_ms)).complete is is_complete
     assert gap["reason"] == "no_archive" and 2 not in prices and 39 in prices
     assert prices == [price for price, index in indexes.items() if not gap["first"] <= index <= gap["last"]]
 
