@@ -281,7 +281,7 @@ class _Engine:
     async def settle(self) -> None:
         """No command is ever in flight."""
 
-    async def wait_for_abandoned(self) -> None:
+    async def wait_for_abandoned(self, key: str | None) -> None:
         """No call ends before its commands."""
 
     def monotonic(self) -> float:

@@ -70,8 +70,8 @@ class Backend(Protocol):
         """Wait until the commands that were submitted without a key have ended, and those of abandoned calls."""
         ...
 
-    async def wait_for_abandoned(self) -> None:
-        """Wait for the outcome of commands that were sent before their call was cancelled or timed out."""
+    async def wait_for_abandoned(self, key: str | None) -> None:
+        """Wait for the commands of abandoned calls that a new command with this key, or with none, could overtake."""
         ...
 
     async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:

@@ -58,7 +58,10 @@ class AsyncStream(Generic[T]):
         return self._pop()
 
     async def next(self, timeout: float) -> T:
-        """Return the next item. Raises TimeoutError after ``timeout`` seconds, and EOFError if the stream is closed."""
+        """Return the next item. Raises TimeoutError after ``timeout`` seconds, and EOFError if the stream is closed.
+
+        If the item belongs to a pair that is new to the client, the time for reading that pair is added.
+        """
         await self._read_within(timeout)
         return self._pop()
 

@@ -240,6 +240,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
 
         async def command() -> Command:
             if quantity is None:
+                await self._backend.wait_for_abandoned(key)
                 return CancelOrder(id, None, trader or self._trader, unless_filled)
             found = await self._pair_of(id, trader, pair)
             lots = found.lot.count(quantity, "quantity")
@@ -278,7 +279,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         """Cancel all open orders and waiting stops of a trader, in one pair or in all."""
 
         async def command() -> Command:
-            await self._backend.wait_for_abandoned()  # it must not overtake an order with a key
+            await self._backend.wait_for_abandoned(key)
             return CancelAll(trader or self._trader, await self._checked_pair(pair))
 
         return await self._run(command, key)

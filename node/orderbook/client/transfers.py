@@ -72,7 +72,7 @@ class AsyncTransfers(BaseClient):
         """Wait until an open request survives every takeover, and return it.
 
         Raises TimeoutError after ``timeout`` seconds, and ApiRejected with the code "not_held" if it is not open, or
-        "withdrawals_frozen".
+        "withdrawals_frozen". While the group does not answer, the client's own timeout applies, as for any read.
         """
         deadline_ms = self._backend.time_ms() + duration(timeout, "timeout") * 1000
         while True:

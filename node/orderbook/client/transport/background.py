@@ -1,4 +1,4 @@
-"""The tasks that keep the connections of a client open."""
+"""The tasks that keep the connections of a client open, or finish the requests of cancelled calls."""
 
 from __future__ import annotations
 

@@ -22,6 +22,7 @@ import re
 import ssl
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from math import inf
 from typing import Any, cast
 
@@ -30,6 +31,7 @@ from aiohttp.abc import AbstractStreamWriter
 
 from orderbook.client.credentials import ANONYMOUS, ClientCredentials
 from orderbook.client.errors import UNAUTHORIZED, ApiRejected, NotAuthorized, Unreachable, advice_for
+from orderbook.client.transport.background import BackgroundTask
 from orderbook.protocol.order_frames import MSGPACK_TYPE
 from orderbook.protocol.versions import VERSION_HEADER, unreadable, version_note
 from raftgroup.backoff import Backoff
@@ -105,7 +107,7 @@ class HttpConnection:
         self._credentials = credentials
         self._attempt_timeout = attempt_timeout
         self._answer_bytes = answer_bytes
-        self._with_keys: dict[_Request, asyncio.Task[Any]] = {}  # in progress, each with the task that sends it
+        self._with_keys: dict[_Request, asyncio.Task[Any]] = {}  # in progress, each with the task of its call
         self._conditions = Conditions()
 
     async def call(
@@ -144,19 +146,18 @@ class HttpConnection:
         try:
             return await self._send_with_retries(request, address)
         except asyncio.CancelledError:
-            request.is_abandoned = bool(request.is_written or request.maybe_executed) and not self._http.closed
+            if (request.is_written or request.maybe_executed) and not self._http.closed:
+                job = partial(self._finish, request, address)
+                request.background = BackgroundTask(self._runtime, job, "request", lambda _: self._forget(request))
             raise
         finally:
-            if request.is_abandoned:
-                task = self._with_keys[request] = self._runtime.spawn(self._finish(request, address), "request")
-                task.add_done_callback(lambda _: self._forget(request))
-            else:
+            if request.background is None:
                 self._forget(request)
 
     async def wait_for_abandoned(self, timeout: float) -> None:
         """Wait until the requests of cancelled calls have ended. Raises Unreachable after ``timeout`` seconds."""
         # A task that was cancelled may not have run since, so its request is not marked yet.
-        requests = [each for each, task in self._with_keys.items() if each.is_abandoned or task.cancelling()]
+        requests = [each for each, task in self._with_keys.items() if each.background or task.cancelling()]
         try:
             await self._conditions.until(lambda: self._with_keys.keys().isdisjoint(requests), timeout, "requests")
         except TimeoutError:
@@ -164,9 +165,10 @@ class HttpConnection:
 
     def close(self) -> None:
         """Stop the requests of cancelled calls."""
-        for request, task in self._with_keys.items():
-            if request.is_abandoned:
-                task.cancel()
+        for request in list(self._with_keys):
+            if request.background is not None:
+                request.background.stop()
+                self._forget(request)
 
     def _forget(self, request: _Request) -> None:
         del self._with_keys[request]
@@ -175,6 +177,7 @@ class HttpConnection:
     async def _finish(self, request: _Request, address: str | None) -> None:
         with suppress(GroupError):  # the caller learns the outcome from a read, or by repeating the key
             await self._send_with_retries(request, address)
+        self._forget(request)
 
     @contextmanager
     def reading(self, failure: type[GroupError] = GroupError) -> Iterator[None]:
@@ -344,7 +347,7 @@ class _Request:
         self.key = key
         self.timeout = timeout  # of an attempt
         self.deadline = self.last_attempt_at = inf
-        self.is_abandoned = False  # its call was cancelled, and it continues in the background
+        self.background: BackgroundTask | None = None  # continues the request after its call was cancelled
         self.is_written = False  # the present attempt has begun to write a body of bytes
         self.maybe_executed = ""  # why an earlier attempt may have executed the request
 

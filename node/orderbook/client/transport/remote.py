@@ -146,21 +146,24 @@ class Remote:
         return self._batches
 
     async def settle(self) -> None:
-        await self.wait_for_abandoned()
+        await self.wait_for_abandoned(None)
         if self._batches is not None:
             await self._batches.settle(self._time_left(call_started.get() or self.monotonic()))
 
-    async def wait_for_abandoned(self, started: float | None = None) -> None:
-        started = started or call_started.get() or self.monotonic()
+    async def wait_for_abandoned(self, key: str | None) -> None:
+        """A command without a key joins the session, which keeps its commands in order."""
+        await self._wait_for_abandoned(call_started.get() or self.monotonic(), with_session=key is not None)
+
+    async def _wait_for_abandoned(self, started: float, *, with_session: bool) -> None:
         await self.connection.wait_for_abandoned(self._time_left(started))
-        if self._batches is not None:
+        if with_session and self._batches is not None:
             await self._batches.wait_for_abandoned(self._time_left(started))
 
     async def read(self, path: str, query: Mapping[str, Any], **options: Any) -> Document:
         """Send a GET request. Unless it is weak, it sees the commands of abandoned calls that will ever be executed."""
         started = call_started.get() or self.monotonic()
         if query.get("consistency") != "weak":
-            await self.wait_for_abandoned(started)
+            await self._wait_for_abandoned(started, with_session=True)
         return await self.connection.call("GET", path, query=query, started=started, **options)
 
     async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:

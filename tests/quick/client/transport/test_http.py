@@ -6,6 +6,7 @@ import asyncio
 import secrets
 import ssl
 from collections.abc import AsyncIterator, Callable
+from functools import partial
 from pathlib import Path
 
 import aiohttp
@@ -14,12 +15,14 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from orderbook import AsyncClient
+from orderbook.book import Resume
 from orderbook.client.credentials import ClientCredentials
-from orderbook.client.errors import ApiRejected, Unreachable
+from orderbook.client.errors import ApiRejected, NotAuthorized, Unreachable
 from orderbook.client.transport.http import KEY_HEADER, HttpConnection
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.ports import free_ports
+from support.waiting import until
 
 
 def failed(error: BaseException) -> None:
@@ -170,6 +173,25 @@ async def test_a_cancelled_command_with_a_key_is_finished_before_a_strong_read(n
     assert [key for *_, key in node.got] == ["k", "k", "k", None]
 
 
+@pytest.mark.parametrize("cancel", [AsyncClient.cancel_all, partial(AsyncClient.cancel, id="name")], ids=["all", "one"])
+@pytest.mark.parametrize("is_ending", [False, True])
+async def test_a_cancel_does_not_overtake_a_cancelled_command_with_a_key(nodes, cancel, is_ending: bool) -> None:
+    node = FakeNode("a", "hangs", NOT_READY, NOT_READY, OK, (403, error("forbidden")))
+    await nodes(node)
+    async with AsyncClient(node.url) as client:
+        placing = asyncio.ensure_future(client.execute(Resume(), key="first"))
+        await until(lambda: node.got)
+        others = asyncio.all_tasks()
+        placing.cancel()
+        await asyncio.wait([placing])
+        if is_ending:  # a program that ends cancels all tasks, also the one that repeats the command
+            for task in asyncio.all_tasks() - others:
+                task.cancel()
+        with pytest.raises(NotAuthorized):
+            await cancel(client, key="second")
+    assert [key for *_, key in node.got] == [*["first"] * 4, "second"]
+
+
 async def test_a_cancelled_command_with_a_key_that_found_no_node_is_never_sent(nodes) -> None:
     node = FakeNode("a", (200, {"pairs": [], "accounts": "none", "halted": False}))
     async with AsyncClient(f"127.0.0.1:{node._server.port}") as client:
@@ -272,8 +294,7 @@ async def test_an_invalid_key_is_rejected(nodes, key: str) -> None:
 
 
 async def test_the_outcome_stays_unknown_if_the_retries_fail(nodes) -> None:
-    first = FakeNode("a", "breaks", NOT_READY)
-    client = await nodes(first, timeout=0.2)
+    client = await nodes(FakeNode("a", "breaks"), FakeNode("b", NOT_READY), timeout=0.0)
     with pytest.raises(OutcomeUnknown):
         await with_key(client)
 
@@ -309,7 +330,7 @@ async def test_the_outcome_of_a_write_is_unknown_after_a_server_error(nodes, ans
 
 async def test_aiohttp_does_not_repeat_writes(nodes) -> None:
     """aiohttp repeats DELETE and PUT by default. The client would mistake the second answer for the first."""
-    client = await nodes(FakeNode("a", "breaks", NOT_READY), timeout=0.1)
+    client = await nodes(FakeNode("a", "breaks", NOT_READY), timeout=0.0)
     with pytest.raises(OutcomeUnknown):
         await client.call("DELETE", "/v1/orders/1", key="k")
     node = FakeNode("a", "breaks", (409, error("membership_rejected")))
