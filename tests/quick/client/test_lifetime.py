@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import gc
+from functools import partial
 
 import pytest
 
 from orderbook import AsyncClient, Client, Unreachable
+from orderbook.client.transport.order_stream import OrderStream
 from support.client.nodes import PAIR, SECONDS, Nodes
 from support.client.programs import python
 
@@ -42,7 +44,7 @@ for job in (main("exits", sys.exit), main("cancels", cancel_tasks), leave()):
 """
 
 BLOCKING_BOT = """
-import atexit, signal, sys, threading
+import asyncio, atexit, signal, sys, threading
 
 @atexit.register
 def clean_up():
@@ -82,11 +84,28 @@ for quantity, wait in enumerate((next, lambda stream: stream.next(30)), 1):
         wait(fills)
     except LookupError:
         print(int(fills.next(5).quantity))
+
+async def interrupt_until_cancelled():
+    try:
+        while True:
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGTERM)
+            await asyncio.sleep(0.1)
+    finally:
+        cancelled.set()
+
+cancelled = threading.Event()
+handled.clear()
+try:
+    bot._wait(interrupt_until_cancelled())
+except LookupError:
+    print("cancelled" if cancelled.wait(10) else "running")
 """
 
 
 @pytest.mark.parametrize(
-    ("program", "output"), [(ASYNC_BOT, "exits cancels"), (BLOCKING_BOT, "1 2 True 0")], ids=["async", "blocking"]
+    ("program", "output"),
+    [(ASYNC_BOT, "exits cancels"), (BLOCKING_BOT, "1 2 cancelled True 0")],
+    ids=["async", "blocking"],
 )
 async def test_an_interrupted_bot_loses_no_item_and_leaves_no_order(tmp_path, program, output):
     async with Nodes(tmp_path) as nodes:
@@ -95,6 +114,22 @@ async def test_an_interrupted_bot_loses_no_item_and_leaves_no_order(tmp_path, pr
         async with asyncio.timeout(SECONDS):
             while (await client.book(PAIR)).bids:  # noqa: ASYNC110
                 await asyncio.sleep(0.01)
+
+
+async def test_a_read_and_a_cancel_with_a_key_wait_for_a_cancelled_order_that_was_sent(tmp_path, monkeypatch):
+    async with Nodes(tmp_path) as nodes:
+        client, delayed = nodes.client(), asyncio.Queue()
+        await client.place("ask", PAIR, 1, 9)
+        for name, follow in (("read", client.order), ("cancel", partial(client.cancel, key="k"))):
+            with monkeypatch.context() as patch:
+                patch.setattr(OrderStream, "send_batch", lambda *arguments: delayed.put_nowait(arguments))
+                placing = asyncio.ensure_future(client.place("ask", PAIR, 1, 9, client_order_id=name))
+                batch = await delayed.get()
+            placing.cancel()
+            following = asyncio.ensure_future(follow(name))
+            await nodes.client().place("ask", PAIR, 1, 9)  # takes longer than ``follow`` would without its wait
+            OrderStream.send_batch(*batch)
+            assert await following is not None
 
 
 async def test_a_dropped_stream_and_a_dropped_client_close_their_connections(tmp_path):

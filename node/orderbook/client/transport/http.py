@@ -154,6 +154,11 @@ class HttpConnection:
             if request.background is None:
                 self._forget(request)
 
+    @property
+    def is_sending_keys(self) -> bool:
+        """Whether a request with an idempotency key is in progress."""
+        return bool(self._with_keys)
+
     async def wait_for_abandoned(self, timeout: float) -> None:
         """Wait until the requests of cancelled calls have ended. Raises Unreachable after ``timeout`` seconds."""
         # A task that was cancelled may not have run since, so its request is not marked yet.

@@ -152,7 +152,8 @@ class Remote:
 
     async def wait_for_abandoned(self, key: str | None) -> None:
         """A command without a key joins the session, which keeps its commands in order."""
-        await self._wait_for_abandoned(call_started.get() or self.monotonic(), with_session=key is not None)
+        if key is not None or self.connection.is_sending_keys:  # most cancels skip the cost of the waits
+            await self._wait_for_abandoned(call_started.get() or self.monotonic(), with_session=key is not None)
 
     async def _wait_for_abandoned(self, started: float, *, with_session: bool) -> None:
         await self.connection.wait_for_abandoned(self._time_left(started))
