@@ -110,7 +110,7 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
 
         side: "buy" or "sell". Results use the names "bid" and "ask", which are accepted too.
         price: the limit price, or "market" for a market order. Every order needs it, also a stop.
-        time_in_force: "gtc", "ioc", "fok" or "gtd". As for ``side``, upper case is accepted too.
+        time_in_force: "gtc", "ioc", "fok" or "gtd". As for ``side`` and "market", upper case is accepted too.
         expires: the time at which an order with the time in force "gtd" ends.
         display: the visible quantity of an iceberg.
         funds: the amount of the quote asset that a market order spends or receives at most, instead of ``quantity``.
@@ -138,10 +138,10 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
                 id=id,
                 pair=pair,
                 side=_side(side),
-                price=None if price == MARKET else found.tick.count(price, "price"),
+                price=None if is_market(price) else found.tick.count(price, "price"),
                 quantity=_count(found.lot, quantity, "quantity") or 0,
                 trader=trader or self._trader,
-                type=OrderType.MARKET if price == MARKET else OrderType.LIMIT,
+                type=OrderType.MARKET if is_market(price) else OrderType.LIMIT,
                 time_in_force=_time_in_force(time_in_force),
                 expires=milliseconds(expires, "expires"),
                 post_only=post_only,
@@ -584,6 +584,11 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
         period = {"start_ms": milliseconds(start, "start_ms"), "end_ms": milliseconds(end, "end_ms")}
         check_selection(parameters := {"pair": pair, **period, **more})
         return await self._backend.history(table, parameters, _limit(limit))
+
+
+def is_market(price: object) -> bool:
+    """Return whether a price is the word "market", in any case."""
+    return isinstance(price, str) and price.lower() == MARKET
 
 
 def _side(name: object) -> Side:

@@ -84,6 +84,11 @@ async def test_side_and_time_in_force_are_accepted_in_any_case(word: str, side: 
     assert (Side.of(sent[at.PLACE_SIDE]), TimeInForce.of(sent[at.PLACE_TIME_IN_FORCE])) == (side, "ioc")
 
 
+async def test_the_price_market_is_accepted_in_any_case() -> None:
+    upper, lower = [await sent_by("place", "buy", "ETH/USDC", "1", word) for word in ("MARKET", "market")]
+    assert upper == lower
+
+
 async def test_orders_of_a_pair_that_the_node_has_only_just_applied() -> None:
     order = dict.fromkeys(field.name for field in fields(OrderState)) | ORDER | TERMS
     order |= dict.fromkeys(("filled", "value", "fee", "arrival", "created_ms", "updated_ms", "revision"), 0)

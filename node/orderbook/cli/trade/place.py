@@ -13,7 +13,7 @@ from orderbook.cli.framework.order_text import print_events
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Result
 from orderbook.client.pairs import Pair
-from orderbook.client.trading import MARKET
+from orderbook.client.trading import is_market
 
 EPOCH = datetime.fromtimestamp(0, UTC)
 
@@ -74,7 +74,7 @@ def place(
         found = await client.pair(pair, consistency="weak")
         return found, await client.place(
             side, pair, None if funds else quantity, price,
-            time_in_force="ioc" if price == MARKET and tif == "gtc" and not (level or trails) else tif, expires=until,
+            time_in_force="ioc" if is_market(price) and tif == "gtc" and not (level or trails) else tif, expires=until,
             post_only=post_only, self_trade=self_trade, display=display, funds=quantity if funds else None,
             worst_price=worst_price, trigger_price=None if trails else level,
             activation_price=level if trails else None, take_profit=take_profit is not None, trailing_bps=trail_bps,
