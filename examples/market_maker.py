@@ -5,6 +5,7 @@ python examples/market_maker.py --live     # the market of `orderbook sandbox`
 """
 
 import argparse
+from contextlib import suppress
 from decimal import Decimal
 from typing import Literal
 
@@ -20,18 +21,20 @@ def make_market(venue: Trading, seconds: float, half_spread: Decimal = Decimal("
     pair = venue.pair(PAIR)
     size, position = pair.lot.floor("0.5"), Decimal(0)
     end_ms = venue.time_ms() + seconds * 1000
-    with venue.fills(PAIR) as fills:
-        while venue.time_ms() < end_ms:
-            venue.cancel_all(PAIR)
-            venue.cancel_all_after(10)  # if this program dies, its quotes don't stay in the book
-            for fill in fills.available():
-                position += fill.quantity * ((fill.bid_trader == ME) - (fill.ask_trader == ME))
-            if (mid := venue.book(PAIR, depth=1).mid) is not None:
-                fair = mid * (1 - half_spread * position / size)
-                quote(venue, "bid", size, pair.tick.floor(fair * (1 - half_spread)))
-                quote(venue, "ask", size, pair.tick.ceil(fair * (1 + half_spread)))
-            venue.sleep(1)
-    venue.cancel_all(PAIR)
+    try:
+        with venue.fills(PAIR) as fills:
+            while venue.time_ms() < end_ms:
+                venue.cancel_all(PAIR)
+                venue.cancel_all_after(10)  # if this program dies, its quotes don't stay in the book
+                for fill in fills.available():
+                    position += fill.quantity * ((fill.bid_trader == ME) - (fill.ask_trader == ME))
+                if (mid := venue.book(PAIR, depth=1).mid) is not None:
+                    fair = mid * (1 - half_spread * position / size)
+                    quote(venue, "bid", size, pair.tick.floor(fair * (1 - half_spread)))
+                    quote(venue, "ask", size, pair.tick.ceil(fair * (1 + half_spread)))
+                venue.sleep(1)
+    finally:
+        venue.cancel_all(PAIR)
 
 
 def quote(venue: Trading, side: Literal["bid", "ask"], size: Decimal, price: Decimal) -> None:
@@ -63,7 +66,8 @@ def main() -> None:
     with Client(trader=ME) if options.live else backtest() as venue:
         fund(venue)
         start_ms = venue.time_ms()
-        make_market(venue, options.seconds)
+        with suppress(KeyboardInterrupt):  # Ctrl-C ends the run early
+            make_market(venue, options.seconds)
         print(venue.profit_and_loss(PAIR, start_ms=start_ms))
 
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import gc
 import pickle
+import runpy
 import signal
 import sys
 import tracemalloc
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from copy import deepcopy
 from decimal import Decimal
 from itertools import count, pairwise
@@ -22,6 +23,7 @@ from orderbook import AsyncClient, Client, Exchange, Stream, Trading
 from orderbook.book import Order, PlaceOrder
 from orderbook.client.trading import AsyncTrading
 from support.client.contract import TradingContract
+from support.paths import ROOT
 
 PAIR = "ETH/USDC"
 
@@ -276,3 +278,23 @@ def test_an_interrupt_of_a_read_loses_no_item_of_a_stream(read: Callable[[Stream
             interrupts += 1
     assert interrupts > 10
     assert [fill.trade_id for fill in found + fills.available()] == [trade.trade_id for trade in exchange.trades(PAIR)]
+
+
+def test_ctrl_c_ends_the_example_market_maker_with_its_result_and_without_orders(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    quoting: list[Exchange] = []
+
+    def interrupt(exchange: Exchange, _seconds: float) -> None:
+        if exchange.orders():
+            quoting.append(exchange)
+            raise KeyboardInterrupt
+        sleep(exchange, 1)
+
+    sleep = Exchange.sleep
+    monkeypatch.setattr(Exchange, "sleep", interrupt)
+    monkeypatch.setattr(sys, "argv", ["market_maker.py"])
+    with suppress(KeyboardInterrupt):  # it would end the whole test run
+        runpy.run_path(str(ROOT / "examples/market_maker.py"), run_name="__main__")
+    assert "\nprofit " in capsys.readouterr().out
+    assert quoting[0].orders() == []
