@@ -90,7 +90,8 @@ async def open_kubernetes(location: Location) -> AsyncIterator[Kubernetes]:
     elif path is None:
         raise CommandError("no cluster is configured: neither KUBECONFIG nor ~/.kube/config exists", EXIT_USAGE)
     else:
-        namespace = location.namespace or _namespace_of(path, location.context)
+        default = _namespace_of(path, location.context)  # also checks that the context exists
+        namespace = location.namespace or default
         with _configured():
             await config.load_kube_config(path, location.context, configuration, persist_config=False)
     async with ApiClient(configuration) as api:

@@ -94,8 +94,9 @@ def test_the_namespace_can_be_selected(cluster: PluginCluster) -> None:
     assert "OrderBookGroup elsewhere/eth" in cluster.run("status", "eth", "-n", "elsewhere").stderr
 
 
-def test_the_error_for_an_unknown_context_lists_the_others(cluster: PluginCluster) -> None:
-    result = cluster.run("status", "eth", "--context", "there")
+@pytest.mark.parametrize("namespace", [(), ("-n", "trading")])
+def test_the_error_for_an_unknown_context_lists_the_others(cluster: PluginCluster, namespace: tuple[str, ...]) -> None:
+    result = cluster.run("status", "eth", "--context", "there", *namespace)
     assert (result.exit_code, "unknown context 'there'; available: here" in result.stderr) == (2, True)
 
 
