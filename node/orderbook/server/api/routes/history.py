@@ -360,7 +360,8 @@ async def _ask(call: Call[NoParameters, Any, None], query: queries.Query, pair: 
 
 def history_of(call: Call[NoParameters, Any, None]) -> HistoryLink:
     if call.node.history is None or call.group.standby_state is not None:
-        raise ApiError(404, "no_history", "this node has no history: history.url is not set, or it is a standby")
+        advice = "to keep one, set history.url, or on Kubernetes spec.history (a standby has none)"
+        raise ApiError(404, "no_history", f"this group has no history; {advice}")
     return call.node.history
 
 
