@@ -187,7 +187,7 @@ def _pause() -> Generator[None, None, None]:
 
 
 class _Delayed:
-    """The ``Backend`` of a strategy whose commands take ``latency`` seconds to reach the engine."""
+    """A ``Backend`` in which each command takes ``latency`` seconds to reach the engine."""
 
     def __init__(self, engine: _Engine, latency: float) -> None:
         self._engine, self._latency = engine, latency

@@ -1,6 +1,6 @@
 """Measure how much a SQLite history grows for each order, and how much of that retention leaves.
 
-A thousand traders with accounts send 40 orders/s in one pair. Each order is an entry of its own, and has a client order
+A thousand traders with accounts send 40 orders/s in one pair. Each order is a separate entry, and has a client order
 id of 36 characters.
 
 Usage: PYTHONPATH=tests .venv/bin/python tests/tools/history_size.py

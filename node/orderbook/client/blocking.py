@@ -246,7 +246,7 @@ class Client(Trading):
 class _Call(Generic[T]):
     """A coroutine that runs on the event loop while another thread waits for it.
 
-    It uses plain locks. An exception from a signal handler can leave a ``Future`` or an ``Event`` locked for ever.
+    It uses plain locks. An exception from a signal handler can leave a ``Future`` or an ``Event`` locked.
     """
 
     def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:

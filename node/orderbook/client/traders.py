@@ -43,7 +43,7 @@ class AsyncTraders(BaseClient):
         return await self._change_account(OpenAccount(trader))
 
     async def close_account(self, trader: str) -> bool:
-        """Close an account, and end all access of its trader for ever. Return False if there was none.
+        """Close an account, and permanently end all access of its trader. Return False if there was none.
 
         Raises CommandRejected with the reason "account_not_empty" while it has a balance or an open order.
         """

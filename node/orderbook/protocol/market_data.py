@@ -101,7 +101,7 @@ class Depth:
                 levels.pop(price, None)
 
     def revision(self, pair: str) -> int:
-        """Return the revision in whose ticks and lots the levels of a pair count."""
+        """Return the revision of a pair. Its levels count in the ticks and lots of that revision."""
         return self._revisions.get(pair, 0)
 
     def side(self, pair: str, side: Side, limit: int | None = None) -> list[tuple[int, int, int]]:

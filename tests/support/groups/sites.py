@@ -115,7 +115,7 @@ class Site:
         return self.group.applied_index
 
     async def add_safely(self, *amounts: int, timeout: float = SECONDS) -> int:
-        """Execute commands, each in an object of its own."""
+        """Execute commands, each in a separate object."""
         for amount in amounts:
             await self.group.until_safe(index := await self.add(amount), timeout)
         return index
@@ -178,7 +178,7 @@ class Sites:
         return await site.online()
 
     async def start_from(self, volumes: list[FaultyDisk], host: str = "a") -> Site:
-        """Start a group from a backup of its volumes, in a network of its own. Without ``host``, it has no archiver."""
+        """Start a group from a backup of its volumes, in a separate network. Without ``host``, it has no archiver."""
         site = Site(self, len(volumes))
         for disk in volumes:
             await site.open(None, disk.copy())

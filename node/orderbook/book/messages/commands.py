@@ -119,7 +119,7 @@ def command(
 
     code: the first field in the log.
     roles: the roles for which a node accepts it over HTTP. The engine checks the role again.
-    route: the method and the path of its route. Omit it if the command has no route, or a handler of its own.
+    route: the method and the path of its route. Omit it if the command has no route, or a separate handler.
     op: its name in JSON. The default for ``HaltPair`` is ``halt_pair``.
     creates: the route returns status 201, or 200 if the command repeats an earlier one.
     is_transfer: like ``creates``, and each answer names the incarnation, which a wallet needs to notice a takeover.

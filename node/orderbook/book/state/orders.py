@@ -64,7 +64,7 @@ class TraderState:
         # The fields that every order needs come first, to reduce cache misses.
         self.is_registered = False
         self.is_suspended = False
-        self.is_closed = False  # from CLOSE_ACCOUNT on, for ever
+        self.is_closed = False  # CLOSE_ACCOUNT sets it, and no command resets it
         self.is_dirty = False
         self.has_account = False  # from OPEN_ACCOUNT or its first balance, until CLOSE_ACCOUNT
         self.has_mailbox = False  # one that gets reports
