@@ -33,11 +33,12 @@ def multiple(size: Decimal, steps: int) -> Decimal:
 class Step:
     """The smallest difference of prices (a tick), of quantities (a lot), or of amounts of an asset (a unit)."""
 
-    __slots__ = ("_largest", "_name", "size")
+    __slots__ = ("_largest", "_name", "_zero", "size")
 
     def __init__(self, size: Decimal, name: str, most: int = MAX_INTEGER) -> None:
         self.size = size
         self._name = name
+        self._zero = multiple(size, 0)
         self._largest = self.times(most)
 
     @classmethod
@@ -46,7 +47,7 @@ class Step:
 
     def times(self, steps: int) -> Decimal:
         """Return so many steps as a decimal."""
-        return multiple(self.size, steps)
+        return EXACT.multiply(self.size, steps) if steps else self._zero
 
     def text(self, steps: int) -> str:
         """Write so many steps with the decimal places of the step, and never with an exponent."""
@@ -94,9 +95,9 @@ def decimal_of(value: object, what: str) -> Decimal:
     """Return a finite decimal. Raises TypeError or ValueError, which name ``what``."""
     if isinstance(value, Decimal) and value.is_finite():
         return value
-    if type(value) is not bool and isinstance(value, Integral):
-        return Decimal(index(value))
-    if not isinstance(value, str | Decimal):
+    if not isinstance(value, (str, Decimal)):
+        if type(value) is not bool and isinstance(value, Integral):
+            return Decimal(index(value))
         advice = "; a float is not exact, so write it as a string or round it" if isinstance(value, float) else ""
         raise TypeError(f"{what} must be a Decimal, a string or an int, not {value!r:.50}{advice}")
     try:

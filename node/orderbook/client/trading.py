@@ -133,15 +133,15 @@ class AsyncTrading(AsyncTransfers, AsyncTraders):
             raise TypeError(f'an order needs a price; for a market order, pass price="{MARKET}"')
 
         async def command() -> Command:
-            found = await self._pair(pair)
+            found, at_market = await self._pair(pair), is_market(price)
             order = Order(
                 id=id,
                 pair=pair,
                 side=_side(side),
-                price=None if is_market(price) else found.tick.count(price, "price"),
+                price=None if at_market else found.tick.count(price, "price"),
                 quantity=_count(found.lot, quantity, "quantity") or 0,
                 trader=trader or self._trader,
-                type=OrderType.MARKET if is_market(price) else OrderType.LIMIT,
+                type=OrderType.MARKET if at_market else OrderType.LIMIT,
                 time_in_force=_time_in_force(time_in_force),
                 expires=milliseconds(expires, "expires"),
                 post_only=post_only,
