@@ -13,9 +13,8 @@ Enum                                                the name of the member; for 
 list, tuple, deque, SortedList                      an array
 set, frozenset                                      an array, sorted by the encodings of the elements
 dict, SortedDict                                    an array of two arrays: the keys and the values
-dataclass, msgspec.Struct                           a map by field name; missing fields get their defaults
-NamedTuple                                          an array; missing fields get their defaults
-a union                                             a map from the name of the class, as bytes, to the value
+dataclass, msgspec.Struct, NamedTuple               a map, sorted by field name; missing fields get their defaults
+a union of several classes besides None             a map from the name of the class, as bytes, to the value
 ==================================================  ==============================================================
 
 msgspec's own decoder is not used, because it needs tags for a union of classes, and its encoder checks no types.
@@ -27,10 +26,11 @@ import dataclasses
 import typing
 from collections import deque
 from collections.abc import Callable, Iterable
+from copy import deepcopy
 from datetime import date, datetime, time, timedelta, timezone  # noqa: TID251 - only the classes, not the clock
 from decimal import Decimal
 from enum import Enum, Flag
-from functools import cached_property
+from functools import cached_property, partial
 from reprlib import repr as shown
 from types import NoneType, UnionType
 from typing import Annotated, Any, Generic, Literal, NamedTuple, TypeVar, Union, get_args, get_origin, get_type_hints
@@ -52,27 +52,45 @@ _SUPPORTED = (
 )
 
 
+class NotActive(TypeError):
+    """A value uses a part of its annotation that the active schema lacks."""
+
+
 class Codec(Generic[T]):
     """Encodes the values of one annotation. Errors begin with ``name``, followed by the path of the field.
 
     With ``tagged``, the encoding names the value's class even if the annotation isn't a union, so that it can become
     one later. Raises TypeError if the annotation is not supported.
 
-    ``schema`` describes the classes and fields. If a change of the annotation changes the bytes of a value, it differs.
+    ``schema`` has a phrase for each part of the annotation, such as "the field Job.priority". ``active`` is the schema
+    of an earlier annotation, whose readers must still decode the bytes. Added fields are then omitted while they have
+    their defaults, so a value has the same bytes under both annotations. A ``strict`` codec rejects a value that uses
+    any other addition. Raises TypeError if this annotation can't decode all values of the earlier one.
     """
 
-    def __init__(self, annotation: Any, name: str, *, tagged: bool = False) -> None:
+    def __init__(
+        self,
+        annotation: Any,
+        name: str,
+        *,
+        tagged: bool = False,
+        active: frozenset[str] | None = None,
+        strict: bool = True,
+    ) -> None:
         self._name = name
-        builder = _Builder()
-        self._form = builder.union([annotation], name) if tagged else builder.form(annotation, name)
-        self.schema = " ".join(builder.names)
+        builder = _Builder(active, strict)
+        self._form = builder.union([annotation], name, tagged) if tagged else builder.form(annotation, name)
+        self.schema = frozenset(builder.schema)
+        self.records = [form.cls for form in builder.records.values()]
+        if missing := sorted((active or self.schema) - self.schema):
+            raise TypeError(f"this code lacks {', '.join(missing[:5])}, which the group has activated")
 
     def encode(self, value: T) -> bytes:
-        """Raises TypeError if the value, or a part of it, doesn't have its declared type."""
+        """Raises TypeError if the value, or a part of it, doesn't have its declared type, and NotActive."""
         try:
             packed: bytes = msgpack.packb(self._form.dump(value))
         except _Mismatch as error:
-            raise TypeError(f"{self._name}{error.path}: {error}") from None
+            raise (NotActive if type(error) is _Added else TypeError)(f"{self._name}{error.path}: {error}") from None
         return packed
 
     def decode(self, data: bytes) -> T:
@@ -94,15 +112,22 @@ def annotations_of(owner: Any) -> dict[str, Any]:
         raise TypeError(f"an annotation of {owner.__qualname__} can't be evaluated: {error} in its module") from error
 
 
-def fields_of(cls: type) -> tuple[str, ...] | None:
-    """Return the field names of a dataclass or a msgspec struct, and None for other classes."""
+def fields_of(cls: Any) -> tuple[str, ...] | None:
+    """Return the field names of a dataclass, a msgspec struct or a named tuple, and None for other classes."""
     if issubclass(cls, msgspec.Struct):
-        return cls.__struct_fields__
+        return cls.__struct_fields__  # type: ignore[no-any-return]
+    if issubclass(cls, tuple):
+        return getattr(cls, "_fields", None)
     return tuple(field.name for field in dataclasses.fields(cls)) if dataclasses.is_dataclass(cls) else None
 
 
 class _Mismatch(Exception):
     path = ""
+
+
+class _Added(_Mismatch):
+    def __init__(self, part: str) -> None:
+        super().__init__(f"{part} is new")
 
 
 class _Form(NamedTuple):
@@ -114,18 +139,39 @@ class _Form(NamedTuple):
 
 
 class _Builder:
-    """Creates the forms of annotations. ``where`` names the annotation in errors."""
+    """Creates the forms of annotations. ``where`` names the annotation in errors and in the schema."""
 
-    def __init__(self) -> None:
-        self._records: dict[Any, _Form] = {}  # a record may contain itself
-        self.names: list[str] = []  # of all classes and fields, in the order of their declarations
+    def __init__(self, active: frozenset[str] | None, strict: bool) -> None:
+        self.records: dict[Any, _Form] = {}  # a record may contain itself
+        self.schema: set[str] = set()
+        self._active = active
+        self._strict = strict
+
+    def _is_added(self, part: str) -> bool:
+        """Enter a part into the schema. Return whether the active schema lacks it."""
+        self.schema.add(part)
+        return self._active is not None and part not in self._active
+
+    def _guarded(self, form: _Form, part: str, is_used: Callable[[Any], object] = lambda value: True) -> _Form:
+        """Enter a part into the schema. If it was added, return a form that rejects the values that use it."""
+        if not (self._is_added(part) and self._strict):
+            return form
+        classes = (int, float) if form.cls is float else (form.cls,)
+
+        def dump(value: Any) -> Any:
+            return _reject(part, value) if type(value) in classes and is_used(value) else form.dump(value)
+
+        return form._replace(dump=dump)
 
     def form(self, annotation: Any, where: str) -> _Form:
         annotation = _resolved(annotation)
-        cls, arguments = get_origin(annotation) or annotation, get_args(annotation)
-        if cls in (Union, UnionType, Literal):
+        if get_origin(annotation) in (Union, UnionType, Literal):
             return self.union([annotation], where)
-        self.names.append(getattr(cls, "__name__", ""))
+        form = self._of_class(annotation, where)
+        return self._guarded(form, f"{'None' if form.cls is NoneType else form.cls.__name__} in {where}")
+
+    def _of_class(self, annotation: Any, where: str) -> _Form:
+        cls, arguments = get_origin(annotation) or annotation, get_args(annotation)
         if cls in _PLAIN:
             return _Form(cls, _checking(cls), _checking(cls))
         if cls is int:
@@ -137,42 +183,105 @@ class _Builder:
         if cls in _AS_TEXT:
             return _by_msgspec(cls)
         if cls is tuple and arguments and arguments[-1] is not ...:
-            return _tuple(tuple, [self.form(argument, where) for argument in arguments])
+            self.schema.add(f"{len(arguments)} elements in {where}")
+            return _tuple(tuple, [self.form(each, f"{where}[{index}]") for index, each in enumerate(arguments)])
         if cls in (*_COLLECTIONS, tuple) and arguments:
-            return _collection(cls, self.form(arguments[0], where))
+            return _collection(cls, self.form(arguments[0], f"{where}[]"))
         if cls in (dict, SortedDict) and len(arguments) == 2:
-            return _mapping(cls, *(_collection(list, self.form(argument, where)) for argument in arguments))
+            keys, values = self.form(arguments[0], f"{where}.keys()"), self.form(arguments[1], f"{where}.values()")
+            return _mapping(cls, _collection(list, keys), _collection(list, values))
         if isinstance(cls, type):
             if issubclass(cls, Enum):
-                return _flag(cls) if issubclass(cls, Flag) else _enum(cls)
-            if fields_of(cls) is not None or (issubclass(cls, tuple) and hasattr(cls, "_fields")):
-                return self._records.get(annotation) or self._record(annotation, cls)
+                return self._enum(cls)
+            if fields_of(cls) is not None:
+                return self.records.get(annotation) or self._record(annotation, cls)
         raise TypeError(f"{where}: the annotation {_name(annotation)} is not supported; use {_SUPPORTED}")
 
-    def union(self, annotations: Iterable[Any], where: str) -> _Form:
+    def _enum(self, cls: type[Enum]) -> _Form:
+        form = _flag(cls) if issubclass(cls, Flag) else _enum(cls)
+        for name, member in cls.__members__.items():
+            if not isinstance(member, Flag):
+                if name == member._name_:  # an alias is never encoded
+                    form = self._guarded(form, f"the member {cls.__name__}.{name}", partial(_is_same, member))
+            elif member.value.bit_count() == 1:
+                form = self._guarded(form, f"the flag {member.value} of {cls.__name__}", member.__and__)
+        return form
+
+    def union(self, annotations: Iterable[Any], where: str, tagged: bool = False) -> _Form:
         choices = list(_choices(annotations))
-        self.names.append(f"union[{len(choices)}]")
         literals = [value for choice in choices if get_origin(choice) is Literal for value in get_args(choice)]
         forms = [self.form(choice, where) for choice in choices if get_origin(choice) is not Literal]
         for cls in dict.fromkeys(map(type, literals)):
             if all(form.cls is not cls for form in forms):
-                forms.append(_one_of(self.form(cls, where), [value for value in literals if type(value) is cls]))
+                values = [value for value in literals if type(value) is cls]
+                form = _one_of(self._of_class(cls, where), values)
+                for value in values:
+                    form = self._guarded(form, f"{value!r} in {where}", partial(_is_same, value))
+                forms.append(form)
         names = [form.cls.__name__ for form in forms]
         if repeated := [name for name in names if names.count(name) > 1]:
             raise TypeError(f"{where}: the classes of a union need different names, but two are named {repeated[0]}")
-        return _union(forms)
+        tagged = tagged or sum(form.cls is not NoneType for form in forms) > 1
+        is_new_union = tagged and self._is_added(f"a union in {where}")
+        if is_new_union and any(part.endswith(f" in {where}") for part in self._active or ()):
+            raise TypeError(f"{where} had one class, and can't become a union of several; add a new field")
+        return _union(forms, tagged)
 
     def _record(self, annotation: Any, cls: Any) -> _Form:
         if issubclass(cls, msgspec.Struct) and hasattr(cls, "__post_init__"):
             raise TypeError(f"{_name(cls)} has __post_init__, which decoding would run again; make it a dataclass")
-        names, hints = fields_of(cls), annotations_of(cls)
+        hints, defaults = annotations_of(cls), _defaults(cls)
         fields: dict[str, _Form] = {}
-        form = self._records[annotation] = _named_tuple(cls, fields) if names is None else _record(cls, fields)
+        omitted: dict[str, Any] = {}
+        form = self.records[annotation] = _record(cls, fields, omitted)
         variables = dict(zip(getattr(cls, "__parameters__", ()), get_args(annotation), strict=False))
-        for name in cls._fields if names is None else names:
-            self.names.append(f".{name}")
-            fields[name] = self.form(_substituted(hints.get(name, Any), variables), f"{cls.__qualname__}.{name}")
+        is_new_class = self._is_added(f"the class {cls.__name__}")
+        for name in sorted(fields_of(cls) or ()):
+            where = f"{cls.__name__}.{name}"
+            fields[name] = self.form(_substituted(hints.get(name, Any), variables), where)
+            if self._is_added(f"the field {where}") and not is_new_class:
+                if name not in defaults or not _is_constant(defaults[name]):
+                    raise TypeError(
+                        f"the new field {where} needs a default that is the same in every process: a constant, or a "
+                        "default_factory that is a class, such as list"
+                    )
+                omitted[name] = defaults[name]()
+                if self._strict:
+                    fields[name] = fields[name]._replace(dump=partial(_reject, f"the field {where}"))
         return form
+
+
+def _defaults(cls: Any) -> dict[str, Callable[[], Any]]:
+    """Return a function that creates the default, for each field that has one. No two values share a default."""
+    if issubclass(cls, tuple):
+        return {name: partial(deepcopy, value) for name, value in cls._field_defaults.items()}
+    fields: Any = msgspec.structs.fields(cls) if issubclass(cls, msgspec.Struct) else dataclasses.fields(cls)
+    defaults = {}
+    for field in fields:
+        if callable(field.default_factory):
+            defaults[field.name] = field.default_factory
+        elif field.default is not dataclasses.MISSING and field.default is not msgspec.NODEFAULT:
+            defaults[field.name] = partial(deepcopy, field.default)
+    return defaults
+
+
+def _is_constant(factory: Any) -> bool:
+    """Return whether a factory of ``_defaults`` always creates the same value. A function may read a clock."""
+    if isinstance(factory, partial):
+        return factory.func is deepcopy
+    cls = get_origin(factory) or factory
+    if isinstance(cls, type) and (names := fields_of(cls)) is not None:
+        defaults = _defaults(cls)
+        return not hasattr(cls, "__post_init__") and all(_is_constant(defaults.get(name)) for name in names)
+    return cls in (*_PLAIN, *_COLLECTIONS, int, float, Decimal, timedelta, tuple, dict, SortedDict)
+
+
+def _is_same(one: Any, other: Any) -> bool:
+    if one is other or type(one) is not type(other):
+        return one is other
+    if (names := fields_of(type(one))) is not None:
+        return all(_is_same(getattr(one, name), getattr(other, name)) for name in names)
+    return bool(one == other)
 
 
 def _resolved(annotation: Any) -> Any:
@@ -216,6 +325,10 @@ def _name(annotation: Any) -> str:
 
 def _expected(what: str, value: Any) -> _Mismatch:
     return _Mismatch(f"expected {what}, not {'None' if value is None else f'{_name(type(value))} {shown(value)}'}")
+
+
+def _reject(part: str, _value: Any) -> Any:
+    raise _Added(part)
 
 
 def _checking(cls: type) -> Convert:
@@ -351,23 +464,9 @@ def _tuple(cls: type, elements: list[_Form]) -> _Form:
     return _Form(cls, lambda value: convert(dumps, check(value)), lambda value: cls(convert(loads, _check_list(value))))
 
 
-def _named_tuple(cls: type, fields: dict[str, _Form]) -> _Form:
-    check = _checking(cls)
-
-    def dump(value: Any) -> list[Any]:
-        check(value)
-        return [_at(f".{name}", form.dump, getattr(value, name)) for name, form in fields.items()]
-
-    def load(values: Any) -> Any:
-        if len(_check_list(values)) > len(fields):
-            raise _expected(f"at most {len(fields)} fields", values)
-        return cls(*(_at(f".{name}", fields[name].load, value) for name, value in zip(fields, values, strict=False)))
-
-    return _Form(cls, dump, load)
-
-
-def _record(cls: type, fields: dict[str, _Form]) -> _Form:
-    check = _checking(cls)
+def _record(cls: Any, fields: dict[str, _Form], omitted: dict[str, Any]) -> _Form:
+    """Return the form of a record. The fields in ``omitted`` are not written while they have the value given there."""
+    check, defaults = _checking(cls), _defaults(cls)
     cached = (name for name in dir(cls) if isinstance(getattr(cls, name, None), cached_property))
     known = {*(fields_of(cls) or ()), *cached, "__orig_class__"}
 
@@ -375,52 +474,55 @@ def _record(cls: type, fields: dict[str, _Form]) -> _Form:
         if not known.issuperset(attributes := getattr(check(value), "__dict__", ())):
             lost = f"{_name(cls)}.{min(set(attributes) - known)}"
             raise _Mismatch(f"{lost} is not a field and would be lost; declare it, for example with field(init=False)")
-        return {name: _at(f".{name}", form.dump, getattr(value, name)) for name, form in fields.items()}
+        return {
+            name: _at(f".{name}", form.dump, getattr(value, name))
+            for name, form in fields.items()
+            if name not in omitted or not _is_same(omitted[name], getattr(value, name))
+        }
 
     def load(values: Any) -> Any:
         if unknown := _check_dict(values).keys() - fields.keys():
             raise _Mismatch(f"{_name(cls)} has no field {shown(unknown.pop())}")
         given = {name: _at(f".{name}", fields[name].load, value) for name, value in values.items()}
-        return cls(**given) if issubclass(cls, msgspec.Struct) else _dataclass(cls, given)
+        for name in fields.keys() - given.keys():
+            if name not in defaults:
+                raise _Mismatch(f"the field {name} is missing")
+            given[name] = defaults[name]()
+        return _dataclass(cls, given) if dataclasses.is_dataclass(cls) else cls(**given)
 
     return _Form(cls, dump, load)
 
 
-def _dataclass(cls: Any, given: dict[str, Any]) -> Any:
+def _dataclass(cls: Any, values: dict[str, Any]) -> Any:
     """Create an instance without ``__init__``, as pickle does. ``__post_init__`` could change the fields again."""
     instance = object.__new__(cls)
     for field in dataclasses.fields(cls):
-        if field.name in given:
-            value = given[field.name]
-        elif field.default_factory is not dataclasses.MISSING:
-            value = field.default_factory()
-        elif (value := field.default) is dataclasses.MISSING:
-            raise _Mismatch(f"the field {field.name} is missing")
-        object.__setattr__(instance, field.name, value)
+        object.__setattr__(instance, field.name, values[field.name])
     return instance
 
 
-def _union(forms: list[_Form]) -> _Form:
+def _union(forms: list[_Form], tagged: bool) -> _Form:
+    """Without tags, there is one class besides None. So adding ``| None`` to a type changes no bytes."""
     by_class = {form.cls: form for form in forms}
     if float in by_class:
         by_class.setdefault(int, by_class[float])
     by_name = {form.cls.__name__.encode(): form for form in forms}
-    not_none = [form for form in forms if form.cls is not NoneType]
+    only = next((form for form in forms if form.cls is not NoneType), forms[0])
     allowed = " or ".join(_name(form.cls) for form in forms)
 
-    def dump(value: Any) -> dict[bytes, Any]:
+    def dump(value: Any) -> Any:
         if (form := by_class.get(type(value))) is None:
             raise _expected(allowed, value)
-        return {form.cls.__name__.encode(): form.dump(value)}
+        return {form.cls.__name__.encode(): form.dump(value)} if tagged else form.dump(value)
 
-    def load(tagged: Any) -> Any:
-        if type(tagged) is dict and [*map(type, tagged)] == [bytes]:  # the keys of a record are text
-            ((name, value),) = tagged.items()
-            if name not in by_name:
-                raise _Mismatch(f"expected {allowed}, not {shown(name.decode())}")
-            return by_name[name].load(value)
-        if len(not_none) != 1:
-            raise _expected(allowed, tagged)
-        return not_none[0].load(tagged)  # it was encoded before the annotation got `| None`
+    def load(data: Any) -> Any:
+        if not tagged:
+            return None if data is None and NoneType in by_class else only.load(data)
+        if type(data) is not dict or [*map(type, data)] != [bytes]:  # the keys of a record are text
+            raise _expected(allowed, data)
+        ((name, value),) = data.items()
+        if name not in by_name:
+            raise _Mismatch(f"expected {allowed}, not {shown(name.decode())}")
+        return by_name[name].load(value)
 
     return _Form(object, dump, load)

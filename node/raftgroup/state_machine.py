@@ -167,14 +167,25 @@ class ByteStateMachine(Protocol):
 
 @runtime_checkable
 class SelfChecking(Protocol):
-    """A machine that computes the hashes of consistency checks, because its encoding may change with its code."""
+    """A machine whose classes may change with its code, so that it must check the code against the group's data.
 
-    def check_hash(self) -> int:
-        """Return the hash that a consistency check compares, 0 .. 2^62-1."""
+    ``declaration`` describes this code. The leader activates it together with the version, when all members have
+    reported the same one. The machine keeps the active declaration in its snapshots.
+    """
+
+    declaration: bytes
+    active_declaration: bytes  # empty before the first
+
+    def check_declaration(self, declaration: bytes) -> None:
+        """Raise IncompatibleMachine if this code can't run a group in which ``declaration`` is active."""
         ...
 
-    def is_comparable(self, check_hash: int) -> bool:
-        """Report whether a hash in the log was computed in the same way as this code computes it."""
+    def activate(self, declaration: bytes) -> None:
+        """Make a declaration the active one. Raises as ``check_declaration`` and ``check_rules``."""
+        ...
+
+    def check_hash(self) -> int:
+        """Return the hash that a consistency check compares, 0 .. 2^62-1. Changed classes give the same hash."""
         ...
 
     def check_rules(self) -> None:

@@ -23,7 +23,7 @@ MODULES = {
 BASICS = ("packing", "roles", "shares", "runtime", "backoff", "tracing", "codec", "state_machine", "asyncio_runtime")
 LAYERS = (  # a package may import only those before it
     *(f"raftgroup.{name}" for name in (*BASICS, "raft", "storage", "network", "sessions", "streams", "groups")),
-    *("raftgroup.archive", "raftgroup.lowlevel", "raftgroup.api"),
+    *("raftgroup.archive", "raftgroup.lowlevel", "raftgroup.api", "raftgroup.collections"),
     *(
         f"orderbook.{name}"
         for name in ("book", "installation", "private_file", "held_signals", "protocol", "client", "server")
@@ -89,6 +89,11 @@ def test_the_exchange_imports_only_the_interface_of_the_library() -> None:
     exchange = [module for module in MODULES if module.startswith("orderbook")]
     used = {(module, other) for module in exchange for other in imported(module) if other.startswith("raftgroup")}
     assert [f"{module} imports {other}" for module, other in sorted(used) if other not in INTERFACE] == []
+
+
+def test_the_collections_import_only_the_public_api() -> None:
+    inside = {module for module in MODULES if module.startswith("raftgroup.collections")}
+    assert {other for module in inside for other in imported(module)} - inside == {"raftgroup"}
 
 
 def imports_between_parts(package: str) -> dict[tuple[str, str], str]:

@@ -48,6 +48,12 @@ FILES: dict[str, Callable[[], str]] = {
         "`LocalPeer` on are not imported; methods return them.",
         (LocalPeer, Discovery, Streams, When, Committed),
     ),
+    "docs/reference/collections.md": partial(
+        python.reference,
+        "Python collections of raftgroup",
+        "raftgroup.collections",
+        "Import these names from `raftgroup.collections`. [The guide](../library/collections.md) has examples.",
+    ),
     "docs/reference/commands.md": commands.orderbook,
     "docs/reference/kubectl.md": commands.kubectl,
     "docs/reference/operator.md": commands.orderbook_operator,

@@ -25,7 +25,7 @@ _PACKAGES = ("orderbook", "raftgroup")
 _INTERNAL = re.compile(
     r"\w+\.(of|encoded)|(Async)?Stream\.__init__|(Group|Streams|When|Committed|Producer|Consumer)\.__init__"
     r"|(Producer|Consumer)\.(fail|receive|(add|remove|on)_\w+)|Discovery\.(?!add$|sync_with$)\w+|Role\.reads_everything"
-    r"|ClientCredentials\.(?!__init__)\w+|OrderBook\.(?!__init__|query)\w+"
+    r"|ClientCredentials\.(?!__init__)\w+|OrderBook\.(?!__init__|query)\w+|(Map|Queue|Lock)\.__init__"
 )
 _ORDER_STATE = "orderbook.book.messages.order_state"  # a client converts its numbers, so their units don't apply
 _COMMENT_WIDTH = 112

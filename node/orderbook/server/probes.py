@@ -23,10 +23,8 @@ from aiohttp.typedefs import Handler
 from orderbook.server.api.http.access import HostNames
 from orderbook.server.health import NodeHealth
 from orderbook.server.metrics.exposition import Metrics, Scraper
-from raftgroup.lowlevel.member import Phase
+from raftgroup.lowlevel.member import administration
 from raftgroup.runtime import Runtime
-
-STALLED_SECONDS = 5.0
 
 
 def probe_application(runtime: Runtime, health: NodeHealth, names: HostNames | None = None) -> web.Application:
@@ -65,15 +63,7 @@ def probe_application(runtime: Runtime, health: NodeHealth, names: HostNames | N
 
 def why_not_alive(runtime: Runtime, health: NodeHealth) -> str:
     """Return why the node must be restarted, or "" if it works."""
-    replica = health.group.replica if health.group is not None else None
-    if replica is None:
-        return ""
-    if replica.phase is Phase.STOPPED:
-        return "this member has stopped"
-    silent = runtime.monotonic() - replica.statistics.ticked_at
-    if silent > STALLED_SECONDS + 10 * replica.options.tick:
-        return f"no tick for {silent:.1f} s"
-    return ""
+    return "" if health.group is None else administration.why_not_alive(runtime, health.group)
 
 
 def why_not_ready(health: NodeHealth) -> str:
@@ -85,13 +75,7 @@ def why_not_ready(health: NodeHealth) -> str:
         return "starting"
     if health.peers is not None and health.peers.names.refusal:
         return f"name_taken: {health.peers.names.refusal}"
-    if group.replica is None:
-        return f"unassigned: {group.waits_for}" if group.standby_state is None else ""
-    if group.replica.phase is not Phase.MEMBER:
-        return f"{group.replica.phase.value}: {group.waits_for}".removesuffix(": ")
-    if not group.replica.leader:
-        return "no_leader"
-    return "" if group.is_online else "catching_up"
+    return administration.why_not_ready(group)
 
 
 def _answer(probe: Callable[[], str]) -> Callable[[web.Request], Awaitable[web.Response]]:

@@ -2,31 +2,45 @@
 
 from __future__ import annotations
 
+import decimal
 import inspect
+import logging
 import traceback
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextvars import Context
 from copy import copy, deepcopy
+from functools import cached_property, wraps
 from hashlib import blake2b
-from typing import Any, Self
+from io import BytesIO
+from typing import Any, NamedTuple, ParamSpec, Self, TypeVar
 
 import msgpack
 import msgspec
 from sortedcontainers import SortedList
 
-from raftgroup.codec import Codec, annotations_of, fields_of
-from raftgroup.sessions.errors import CommandFailed
+from raftgroup.api.declaration import ADVICE, Declaration, changed_attributes, decode_declaration, describe_attributes
+from raftgroup.codec import Codec, NotActive, annotations_of, fields_of
+from raftgroup.sessions.errors import CommandFailed, IncompatibleMachine, UpgradePending
 from raftgroup.sessions.state import EVENT_BYTES
 from raftgroup.state_machine import ApplyContext, ByteStateMachine, RawEvent
 
+P = ParamSpec("P")
+T = TypeVar("T")
+
 CHUNK_BYTES = 64 << 10
 MAX_RESULT_BYTES = 1 << 20
+MAX_DEPTH = 50  # of a command. Whether a deeper one raises RecursionError could depend on the stack of the process.
 
 _RETURNED, _RAISED = "returned", "raised"
-_NOT_DETERMINISTIC = (MemoryError, RecursionError, ImportError)  # other members may not raise them
-_MISSPELLED = (NameError, AttributeError)  # the corrected code would execute a command that was reported as failed
-_STATE_BITS = 40  # of a check's hash; the 22 bits above them identify the schema
+_NOT_DETERMINISTIC = (MemoryError, RecursionError, ImportError, Warning)  # other members may not raise them
 _MUTABLE = (list, set, dict, deque, SortedList)
+_DECIMALS = decimal.Context(  # Python's defaults; a program can change those of ``decimal.DefaultContext``
+    prec=28, rounding=decimal.ROUND_HALF_EVEN, Emin=-999_999, Emax=999_999, capitals=1, clamp=0, flags=[],
+    traps=[decimal.InvalidOperation, decimal.DivisionByZero, decimal.Overflow],
+)  # fmt: skip
+
+_logger = logging.getLogger("raftgroup.machine")
 
 
 class StateMachine:
@@ -39,8 +53,8 @@ class StateMachine:
             def apply(self, command: Add | Reset, context: ApplyContext) -> int: ...
 
     ``raftgroup.codec`` lists the supported annotations. Snapshots contain only ``state``, so ``apply`` must not change
-    other attributes, and a mutable object may appear only once in the state. All members must start with an equal
-    state and equal attributes.
+    other attributes, and a mutable object may appear only once in the state. The group records the initial state
+    and the other attributes, and a member with different ones refuses to start.
 
     Attributes:
         signature: identifies the kind of machine. It is a part of the group's identity, so never change it.
@@ -58,18 +72,37 @@ class StateMachine:
         """Change the state by one command, and return the result for the caller of ``Group.execute``.
 
         It runs on every member and again after a restart, so it must be deterministic: no clock except those of
-        ``context``, no randomness, no I/O, and no iteration over a set.
+        ``context``, no randomness, no I/O, and no iteration over a set. It sees no context variables of the program,
+        and Python's default context for decimals.
 
         If it raises an exception, the caller gets CommandFailed and the group continues. Changes that were made before
-        the exception remain, so check a command first. Some exceptions stop the member instead: NameError and
-        AttributeError are mistakes in the code, and MemoryError, RecursionError, ImportError and an OSError with an
-        ``errno`` depend on the process. The encoded result can have 1 MiB.
+        the exception remain, so check a command first. Exceptions that depend on the process stop the member instead:
+        MemoryError, RecursionError, ImportError, a Warning, and an OSError with an ``errno``. The encoded result can
+        have 1 MiB.
         """
         raise NotImplementedError(f"{type(self).__qualname__} must define apply(self, command, context)")
 
     def query(self, query: Any) -> Any:
         """Answer a query without changing the state. The caller gets a deep copy. By default, return the state."""
         return self.state
+
+
+def _isolated(function: Callable[P, T]) -> Callable[P, T]:
+    """Run a function with new context variables. Otherwise it inherits those of whichever callback runs it."""
+
+    @wraps(function)
+    def run(*arguments: P.args, **keywords: P.kwargs) -> T:
+        variables = Context()
+        variables.run(decimal.setcontext, _DECIMALS.copy())
+        return variables.run(function, *arguments, **keywords)
+
+    return run
+
+
+class _Codecs(NamedTuple):
+    command: Codec[Any]
+    result: Codec[Any]
+    state: Codec[Any]
 
 
 class TypedMachine(ByteStateMachine):
@@ -80,25 +113,37 @@ class TypedMachine(ByteStateMachine):
     ``EVENT_BYTES`` for each event. Commands and results exist as bytes in between, so callers share no objects with the
     state.
 
-    It is ``SelfChecking`` and has no ``state_hash``, so its log and its snapshots remain valid if the classes change.
+    It is ``SelfChecking``. Commands, snapshots and hashes are encoded as the active declaration describes them, so they
+    are the same for old and new code. With ``accept_changes``, a difference from that declaration is only logged.
     """
 
-    def __init__(self, machine: StateMachine) -> None:
+    @_isolated
+    def __init__(self, machine: StateMachine, accept_changes: bool = False) -> None:
         self.signature, self.version = machine.signature, machine.version
         self._name = type(machine).__qualname__
-        command, result = _declared_by_apply(machine)
-        self._commands: Codec[Any] = Codec(command, "command", tagged=True)
-        self._results: Codec[Any] = Codec(result, "result", tagged=True)
-        self._states: Codec[Any] = Codec(_declared_state(machine), f"{self._name}.state")
-        self._schema = _hash(self._states.schema.encode(), 62 - _STATE_BITS) | 1  # 0: the state is not compared
-        self._original = deepcopy(machine)
-        self._initial = self._states.encode(machine.state)
+        if type(self.version) is not int or self.version < 1:
+            raise TypeError(f"{self._name}.version must be an integer from 1, not {self.version!r}")
+        self._accept_changes = accept_changes
+        self._annotations = (*_declared_by_apply(machine), _declared_state(machine))
+        try:
+            self._own_codecs = codecs = self._codecs_for({})
+            self._initial = codecs.state.encode(machine.state)
+        except TypeError as error:
+            raise TypeError(f"{self._name}: {error}") from None
+        _check_uncached(codecs.state.records)
         _check_unshared(machine.state, self._name)
+        self._original = deepcopy(machine)
+        schemas = {name: sorted(codec.schema) for name, codec in codecs._asdict().items()}
+        attributes = describe_attributes(machine)
+        self._own = Declaration(self.version, bool(machine.compare_state), attributes, _hash(self._initial), schemas)
+        self.declaration = self._own.encoded()
         self._reset()
 
+    @_isolated
     def _reset(self) -> None:
         self._machine = deepcopy(self._original)
-        self._machine.state = self._states.decode(self._initial)
+        self._codecs, self._active, self.active_declaration = self._own_codecs, self._own, b""
+        self._machine.state = self._codecs.state.decode(self._initial)
         self._attributes = self._other_attributes()
         self._batches = 0
 
@@ -107,31 +152,87 @@ class TypedMachine(ByteStateMachine):
         fresh._reset()
         return fresh
 
+    def _codecs_for(self, schemas: dict[str, list[str]]) -> _Codecs:
+        """Return the codecs for the schemas of a declaration. Only the sender of a command decodes its result."""
+        command, result, state = self._annotations
+        active = {name: frozenset(schema) for name, schema in schemas.items()}.get
+        return _Codecs(
+            Codec(command, "command", tagged=True, active=active("command")),
+            Codec(result, "result", tagged=True, active=active("result"), strict=False),
+            Codec(state, "state", active=active("state"), strict=not self._accept_changes),
+        )
+
+    @_isolated
+    def _compared_with(self, recorded: Declaration) -> tuple[_Codecs, str]:
+        """Return the codecs for a declaration, and the differences from it. Raises IncompatibleMachine."""
+        if recorded.version > self.version:
+            raise IncompatibleMachine(
+                f"the group has activated version {recorded.version} of {self.signature!r}, but this code has version "
+                f"{self.version}; start the newer code, because an active version can't be rolled back"
+            )
+        codecs, differences = self._own_codecs, list(changed_attributes(self._own, recorded))
+        try:
+            codecs = self._codecs_for(recorded.schemas)
+            if _hash(codecs.state.encode(codecs.state.decode(self._initial))) != recorded.initial_state:
+                differences.append("the initial state has changed")
+        except NotActive as error:
+            differences.append(f"the initial state has changed ({error}, so it must have its default)")
+        except TypeError as error:
+            differences.append(str(error))
+        problem = differences and f"{self._name} does not match the data of its group: {'; '.join(differences)}"
+        if problem and not self._accept_changes:
+            raise IncompatibleMachine(f"{problem}. To continue, {ADVICE}")
+        return codecs, problem or ""
+
+    def check_declaration(self, declaration: bytes) -> None:
+        self._compared_with(decode_declaration(declaration))
+
+    def activate(self, declaration: bytes) -> None:
+        self.check_rules()  # afterwards, it would not show that a new field was set too early
+        self._use(declaration)
+
+    def _use(self, declaration: bytes) -> None:
+        self._active, self.active_declaration = decode_declaration(declaration), declaration
+        self._codecs, problem = self._compared_with(self._active)
+        if problem:
+            _logger.warning("%s; it starts because accept_changes is set", problem)
+
+    @_isolated
     def encode(self, commands: Sequence[Any]) -> bytes:
-        encoded = [self._commands.encode(command) for command in commands]
+        try:
+            encoded = [self._codecs.command.encode(command) for command in commands]
+        except NotActive as error:
+            raise UpgradePending(
+                f"not executed: {error}, and other members may not have it yet; upgrade all members, and wait for "
+                "`group.when().upgraded()`"
+            ) from None
+        except RecursionError:
+            raise ValueError(f"a command can have at most {MAX_DEPTH} levels of nested values") from None
         for command in encoded:
-            self._commands.decode(command)  # a command that can't be decoded would stop every member
+            _check_command(self._codecs.command.decode(command))  # one that can't be decoded would stop every member
         body: bytes = msgpack.packb(encoded)
         return body
 
+    @_isolated
     def apply(self, context: ApplyContext, body: bytes, count: int) -> list[RawEvent]:
         """Apply a batch. A command that this code can't decode stops the member, because others may execute it."""
-        commands = [self._commands.decode(command) for command in msgpack.unpackb(body)]
+        commands = [self._codecs.command.decode(command) for command in msgpack.unpackb(body)]
         events = [event for offset, each in enumerate(commands) for event in self._apply_one(each, context, offset)]
         self._batches += 1
         if self._batches.bit_count() == 1:  # 1, 2, 4, ...: a check takes time in proportion to the state
             self.check_rules()
         return events
 
+    @_isolated
     def _apply_one(self, command: Any, context: ApplyContext, offset: int) -> list[RawEvent]:
         try:
             result = self._machine.apply(command, context)
         except Exception as error:
             if _stops_the_member(error):
                 raise
-            return _raised(offset, f"{self._name}.apply raised {error!r:.1000}", traceback.format_exc(-5)[-4000:])
+            return _raised(offset, f"{self._name}.apply raised {_shown(error)}", traceback.format_exc(-5)[-4000:])
         try:
-            encoded = self._results.encode(result)
+            encoded = self._codecs.result.encode(result)
         except (TypeError, ValueError) as error:
             return _raised(offset, f"{self._name}.apply executed the command, but returned an invalid {error}", "")
         if len(encoded) > MAX_RESULT_BYTES:
@@ -142,38 +243,49 @@ class TypedMachine(ByteStateMachine):
     def result(self, events: Sequence[tuple[tuple[int, int], RawEvent]]) -> Any:
         _sequence, (outcome, _offset, *fields) = events[0]
         if outcome == _RETURNED:
-            return self._results.decode(b"".join(part for _, (_, _, part) in events))
+            return self._codecs.result.decode(b"".join(part for _, (_, _, part) in events))
         message, trace = fields
         error = CommandFailed(message)
         if trace:
             error.add_note(trace)
         raise error
 
+    @_isolated
     def query(self, query: Any) -> Any:
         return deepcopy(self._machine.query(query))
 
     def check_hash(self) -> int:
-        if not self._machine.compare_state:
-            return 0
-        return self._schema << _STATE_BITS | _hash(self._encoded_state(), _STATE_BITS)
-
-    def is_comparable(self, check_hash: int) -> bool:
-        return check_hash >> _STATE_BITS == (self._schema if self._machine.compare_state else 0)
+        return _hash(self._encoded_state()) if self._active.compare_state else 0
 
     def snapshot(self) -> Iterator[bytes]:
-        return _parts(self._encoded_state(), CHUNK_BYTES)
+        return _parts(msgpack.packb(self.active_declaration) + self._encoded_state(), CHUNK_BYTES)
 
     def restore(self, chunks: Iterable[bytes]) -> Iterator[None]:
-        self._machine.state = self._states.decode(b"".join(chunks))
-        self._batches = 0
+        self._restore(b"".join(chunks))
         yield
 
+    @_isolated
+    def _restore(self, data: bytes) -> None:
+        reader = msgpack.Unpacker(BytesIO(data))
+        if declaration := reader.unpack():
+            self._use(declaration)
+        self._machine.state = self._codecs.state.decode(data[reader.tell() :])
+        self._batches = 0
+
+    @_isolated
     def _encoded_state(self) -> bytes:
         try:
-            return self._states.encode(self._machine.state)
+            return self._codecs.state.encode(self._machine.state)
+        except NotActive as error:
+            raise TypeError(
+                f"{self._name}.{error}, but apply has used it before the upgrade was active; raise `version`, and use "
+                "it only if `context.machine_version` has this value"
+            ) from None
         except TypeError as error:
-            advice = "correct the annotation, or the code that stores this value, and start all members again"
-            raise TypeError(f"{error}; {advice}") from None
+            raise TypeError(
+                f"{self._name}.{error}; correct the annotation, or the code that stores this value, and start all "
+                "members once with ReplicaOptions(accept_changes=True)"
+            ) from None
 
     def _other_attributes(self) -> dict[str, Any]:
         attributes = vars(self._machine).items()
@@ -195,7 +307,14 @@ class TypedMachine(ByteStateMachine):
 
 def _stops_the_member(error: Exception) -> bool:
     is_from_system = isinstance(error, OSError) and error.errno is not None
-    return is_from_system or isinstance(error, (*_NOT_DETERMINISTIC, *_MISSPELLED))
+    return is_from_system or isinstance(error, _NOT_DETERMINISTIC)
+
+
+def _shown(error: Exception) -> str:
+    try:
+        return f"{error!r:.1000}"
+    except Exception:  # noqa: BLE001 - for example, a KeyError with an integer that has too many digits
+        return type(error).__name__
 
 
 def _raised(offset: int, *texts: str) -> list[RawEvent]:
@@ -207,8 +326,8 @@ def _parts(data: bytes, size: int) -> Iterator[bytes]:
     return (data[start : start + size] for start in range(0, len(data), size))
 
 
-def _hash(data: bytes, bits: int) -> int:
-    return int.from_bytes(blake2b(data, digest_size=8).digest()) >> (64 - bits)
+def _hash(data: bytes) -> int:
+    return int.from_bytes(blake2b(data, digest_size=8).digest()) >> 2
 
 
 def _declared_by_apply(machine: StateMachine) -> tuple[Any, Any]:
@@ -236,28 +355,53 @@ def _declared_state(machine: StateMachine) -> Any:
     return annotation
 
 
+def _values_in(value: Any) -> Iterable[Any]:
+    if (fields := fields_of(type(value))) is not None:
+        return (getattr(value, field) for field in fields)
+    if isinstance(value, dict):
+        return (*value, *value.values())
+    return value if isinstance(value, (*_MUTABLE, tuple, frozenset)) else ()
+
+
+def _check_command(value: Any, depth: int = 0) -> None:
+    """Raise ValueError for a command whose effect could differ between members."""
+    if depth > MAX_DEPTH:
+        raise ValueError(f"a command can have at most {MAX_DEPTH} levels of nested values")
+    if (type(value) is float and value != value) or (type(value) is decimal.Decimal and value.is_nan()):
+        raise ValueError("a command can't contain NaN, because containers find and sort it differently after a restart")
+    for each in _values_in(value):
+        _check_command(each, depth + 1)
+
+
+def _check_uncached(records: Iterable[type]) -> None:
+    """Raise TypeError for a cached property. A snapshot drops its value, which may be outdated on other members."""
+    for cls in records:
+        for name in dir(cls):
+            if isinstance(getattr(cls, name, None), cached_property):
+                raise TypeError(
+                    f"{cls.__qualname__}.{name} is a cached_property, which is not replicated; use property"
+                )
+
+
 def _check_unshared(state: Any, name: str) -> None:
     """Raise TypeError if a mutable object appears twice in the state. A snapshot would restore two objects."""
     seen: set[int] = set()
     waiting = [state]
     while waiting:
         value = waiting.pop()
-        fields = fields_of(type(value))
-        if isinstance(value, _MUTABLE) or (fields is not None and not _is_frozen(value)):
+        if isinstance(value, _MUTABLE) or (fields_of(type(value)) is not None and not _is_frozen(value)):
             if id(value) in seen:
                 raise TypeError(
                     f"{name}.state contains the same {type(value).__qualname__} object twice, but a snapshot restores "
                     "two separate ones; store it once and refer to it by a key, or make its class frozen"
                 )
             seen.add(id(value))
-        if fields is not None:
-            waiting += (getattr(value, field) for field in fields)
-        elif isinstance(value, dict):
-            waiting += value.values()
-        elif isinstance(value, (*_MUTABLE, tuple)):
-            waiting += value
+        waiting.extend(_values_in(value))  # += would call SortedList.__radd__
 
 
 def _is_frozen(record: Any) -> bool:
+    """Return whether a copy of a record behaves like the record. Without ``eq``, it is not equal to it."""
+    if isinstance(record, tuple):
+        return True
     options = record.__struct_config__ if isinstance(record, msgspec.Struct) else record.__dataclass_params__
-    return bool(options.frozen)
+    return bool(options.frozen and options.eq)

@@ -3,22 +3,24 @@
 Only the leader changes the membership and transfers the leadership. Other members raise ``NotLeading``, which names the
 leader. Each call returns when its change is complete on this member. If that takes too long, it raises OutcomeUnknown,
 and the change may still complete. Repeating a call is safe, because a membership change names the configuration that it
-is based on.
+is based on. ``change_members_by_name`` passes its request on to the leader.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from raftgroup.groups.leader.leadership import VersionRaise
 from raftgroup.groups.member import GroupMember
 from raftgroup.groups.replica.replica import Phase, Replica
 from raftgroup.groups.state.archive_state import Origin, Promotion
-from raftgroup.raft import Configuration, Member, MembershipRejected, NotLeader, RaftRole, RawNode
+from raftgroup.raft import Configuration, Member, NotLeader, RaftRole, RawNode
 from raftgroup.raft.errors import TransferRejected
 from raftgroup.raft.progress import ProgressState, ProgressStatus
+from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import GroupError, NotBootstrapped, OutcomeUnknown, RequestRejected, Unavailable
 from raftgroup.sessions.state import Outcome
 from raftgroup.storage import Health
@@ -26,6 +28,7 @@ from raftgroup.storage import Health
 UNASSIGNED = "unassigned"  # the phase of a node without a group
 STANDBY = "standby"  # the phase of a node that follows the archive of another group
 PROMOTION_POLL_SECONDS = 0.02
+STALLED_SECONDS = 5.0
 
 
 class NotLeading(GroupError):
@@ -179,6 +182,30 @@ def _status_without_group(group: GroupMember, unassigned_nodes: tuple[Member, ..
     return found._replace(phase=STANDBY, applied=state.index, state_hash=state.state_hash, log_time_ms=state.now_ms)
 
 
+def why_not_alive(runtime: Runtime, group: GroupMember) -> str:
+    """Return why the process must be restarted, or "". A restart would not help a member that waits for others."""
+    replica = group.replica
+    if replica is None:
+        return ""
+    if replica.phase is Phase.STOPPED:
+        return "this member has stopped"
+    silent = runtime.monotonic() - replica.statistics.ticked_at
+    if silent > STALLED_SECONDS + 10 * replica.options.tick:
+        return f"no tick for {silent:.1f} s"
+    return ""
+
+
+def why_not_ready(group: GroupMember) -> str:
+    """Return why this member can't serve clients, or "" if it can. A standby is ready when it answers queries."""
+    if group.replica is None:
+        return f"unassigned: {group.waits_for}" if group.standby_state is None else ""
+    if group.replica.phase is not Phase.MEMBER:
+        return f"{group.replica.phase.value}: {group.waits_for}".removesuffix(": ")
+    if not group.replica.leader:
+        return "no_leader"
+    return "" if group.is_online else "catching_up"
+
+
 async def promote(group: GroupMember, promotion: Promotion, timeout: float = 10.0) -> Origin:
     """Promote a standby, and return its origin when this node is a member of the new group.
 
@@ -250,33 +277,34 @@ async def change_members(
     return node.configuration_index
 
 
-async def change_voters(group: GroupMember, names: Collection[str], timeout: float) -> None:
-    """Make the nodes with these names the only members. New ones are learners until they have caught up.
+async def change_members_by_name(
+    group: GroupMember, voters: Collection[str], learners: Collection[str], timeout: float
+) -> None:
+    """Make the nodes with these names the only members. Works on any member, also if the change removes it.
 
-    Waits for unknown nodes, and repeats rejected changes. Raises TimeoutError, NotLeading, Unavailable, OutcomeUnknown.
+    New voters are learners until they have caught up. Raises TimeoutError, NotBootstrapped and Unavailable.
     """
-    monotonic = group.setup.runtime.monotonic
-    deadline = monotonic() + timeout
-    while True:
-        replica = _serving(group)
-        if not replica.leads:
-            raise NotLeading(group.leader)
-        present, index = replica.node.configuration, replica.node.configuration_index
-        known = {each.name: each for each in (*group.unassigned_nodes.values(), *present.learners, *present.voters)}
-        try:
-            if unknown := sorted(set(names) - known.keys()):
-                raise UnknownMember(f"no node without a group is connected as {', '.join(unknown)}")
-            wanted = {known[name] for name in names}
-            if not wanted <= {*present.voters, *present.learners}:
-                await change_members(group, present.voters, sorted(wanted - {*present.voters}), index, timeout)
-                continue
-            if wanted != {*present.voters} or present.learners or present.outgoing:
-                await change_members(group, sorted(wanted), (), index, timeout)
-            return
-        except (UnknownMember, MembershipRejected) as error:
-            if monotonic() >= deadline:
-                raise TimeoutError(f"waited {timeout} s to change the members: {error}") from None
-        await asyncio.sleep(replica.options.tick)
+    monotonic, replica = group.setup.runtime.monotonic, group.replica
+    if replica is None:
+        raise group.why_no_member()
+    deadline, node, wanted = monotonic() + timeout, replica.node, (sorted(voters), sorted(learners))
+
+    def complete() -> bool:
+        present = node.configuration
+        if node.removed():  # a removed member may never receive the last configuration
+            names = {member.name for member in (*present.voters, *present.learners)}
+            return replica.identity.name not in (*voters, *learners) and names >= {*voters}
+        found = [member.name for member in present.voters], [member.name for member in present.learners]
+        return found == wanted and not present.outgoing and node.commit >= node.configuration_index
+
+    await group.catch_up(timeout)  # otherwise an outdated configuration could look like the result
+    problem = "the change is not committed"
+    while not complete():
+        problem = group.ask_for_members(*wanted) or problem
+        with suppress(TimeoutError):
+            await group.until(complete, replica.options.tick, "the membership change")
+        if monotonic() >= deadline and not complete():
+            raise TimeoutError(f"waited {timeout} s to change the members: {problem}")
 
 
 def _check_known(group: GroupMember, configuration: Configuration, wanted: Sequence[Member]) -> None:

@@ -35,6 +35,8 @@ class FrameKind(IntEnum):
     SNAPSHOT_PROGRESS = 6
     LOG_END_WANTED = 7
     LOG_END = 8
+    MEMBERS_WANTED = 9
+    MEMBERS_REJECTED = 10
 
 
 class MalformedFrame(ValueError):
@@ -59,6 +61,7 @@ class RaftFrame(_Header, tag=FrameKind.RAFT.value):
     check: tuple[int, int] | None  # index and hash of its last consistency check
     messages: list[Message]
     memory: int  # its memory limit in bytes; 0: unknown
+    declaration: int  # a hash of the declaration of its state machine; 0 without one
 
 
 class Propose(_Header, tag=FrameKind.PROPOSE.value):
@@ -92,7 +95,22 @@ class LogEnd(_Header, tag=FrameKind.LOG_END.value):
     index: int
 
 
-Frame = Announce | RaftFrame | Propose | Proposed | SnapshotChunk | SnapshotProgress | LogEndWanted | LogEnd
+class MembersWanted(_Header, tag=FrameKind.MEMBERS_WANTED.value):
+    """Asks the leader for the next step of a membership change; see ``Leadership.change_members``."""
+
+    voters: list[str]
+    learners: list[str]
+    configuration_index: Number
+
+
+class MembersRejected(_Header, tag=FrameKind.MEMBERS_REJECTED.value):
+    problem: str
+
+
+Frame = (
+    Announce | RaftFrame | Propose | Proposed | SnapshotChunk | SnapshotProgress | LogEndWanted | LogEnd
+    | MembersWanted | MembersRejected
+)  # fmt: skip
 
 _encode = msgspec.msgpack.Encoder().encode
 _FRAME: msgspec.msgpack.Decoder[Frame] = msgspec.msgpack.Decoder(Frame)

@@ -79,6 +79,7 @@ class GroupMember:
         self.on_skipped: list[Callable[[Entry], None]] = []  # after a no-op or a configuration
         self.on_change: list[Callable[[], None]] = []
         self.archiver: Archiving | None = None
+        self.explain: Callable[[], str] = lambda: self.waits_for  # what prevents progress, for the messages of errors
         self._runtime = setup.runtime
         self._conditions = Conditions()
         self._session: SessionClient | None = None
@@ -87,6 +88,7 @@ class GroupMember:
         self._reentering = asyncio.Lock()  # held while the old membership ends, and the next one isn't there yet
         self._recovering: tuple[Member, int, int] | None = None  # the request in progress
         self._recovery_lock = asyncio.Lock()
+        self._early_calls = 0  # calls of ``execute_many`` that wait in ``_until_declared``
         self._closed = False
         self._failure: BaseException | None = None
 
@@ -109,6 +111,12 @@ class GroupMember:
             if self._membership is not None:
                 await self._membership.close()
 
+    async def stop_with_snapshot(self) -> Exception | None:
+        """Stop, and write a snapshot of the last state. Return why that failed. ``close`` is still needed."""
+        self._end_requests()
+        async with self._reentering:
+            return await self.replica.stop_with_snapshot() if self.replica is not None else None
+
     def fail(self, error: BaseException) -> None:
         """Stop after an unexpected error. Waiting and later calls raise MemberStopped. ``close`` is still needed."""
         self._failure = error
@@ -128,7 +136,17 @@ class GroupMember:
 
     def _with_cause(self, error: BaseException) -> BaseException:
         """Return the error for a request that has ended with ``error``, perhaps because this member has failed."""
-        return error if self._failure is None else MemberStopped(self._failure)
+        if self._failure is not None:
+            return MemberStopped(self._failure)
+        if type(error) is Unavailable and error.args == (error.reason,) and not self._closed:
+            return Unavailable(error.reason, self._explained("not executed, and safe to retry"))
+        return error
+
+    def _explained(self, message: str) -> str:
+        return f"{message}; {why}" if (why := self.explain()) else message
+
+    def _too_late(self, what: str) -> Unavailable:
+        return Unavailable("deadline", self._explained(f"the query timed out while it waited for {what}"))
 
     async def resign(self, timeout: float) -> None:
         """If this member is the leader, transfer the leadership, and wait for at most ``timeout`` seconds."""
@@ -297,6 +315,15 @@ class GroupMember:
         return self._present_membership().unassigned_nodes
 
     @property
+    def is_closed(self) -> bool:
+        """Whether this member was closed, or has stopped after an error."""
+        return self._closed
+
+    def ask_for_members(self, voters: list[str], learners: list[str]) -> str:
+        """Ask the leader for the next step towards these members. Return why it has rejected the last one, or ""."""
+        return self._present_membership().ask_for_members(voters, learners)
+
+    @property
     def frames_refused(self) -> int:
         """Frames that were malformed, of another incarnation, or for another member."""
         return self._present_membership().frames_refused
@@ -351,6 +378,11 @@ class GroupMember:
         return self.replica is not None and self.replica.is_online
 
     @property
+    def is_readable(self) -> bool:
+        """Whether this member has applied what it had before it started, so that it answers weak queries."""
+        return self.replica is not None and self.replica.is_readable
+
+    @property
     def leader(self) -> str | None:
         """The name of the known leader."""
         replica = self.replica
@@ -389,7 +421,7 @@ class GroupMember:
 
     def why_no_member(self) -> GroupError:
         """Return the error for a request that needs a member, while ``replica`` is None."""
-        return NotBootstrapped(self.waits_for) if self.standby_state is None else Unavailable("standby")
+        return NotBootstrapped(self.explain()) if self.standby_state is None else Unavailable("standby")
 
     def _member(self) -> Replica:
         if self.replica is None:
@@ -413,6 +445,8 @@ class GroupMember:
         """
         if self._closed:
             raise self._why_stopped()
+        if self._member().state.self_checking is not None and (self._early_calls or not self.is_readable):
+            timeout -= await self._until_declared(timeout)
         machine = self._member().state.machine
         if self._session is None:
             self._session = SessionClient(self._runtime, LocalTransport(self._member()))
@@ -422,13 +456,29 @@ class GroupMember:
             async with asyncio.timeout(timeout):
                 answers = await asyncio.gather(*futures, return_exceptions=True)
         except TimeoutError as error:
-            raise OutcomeUnknown(f"no answer within {timeout} s") from error
+            raise OutcomeUnknown(self._explained(f"no answer within {timeout} s")) from error
         events: list[Sequenced] = []
         for answer in answers:
             if isinstance(answer, BaseException):
                 raise self._with_cause(answer)
             events += answer
         return _results_of(machine, events)
+
+    async def _until_declared(self, timeout: float) -> float:
+        """Wait until the state has the declaration by which commands are encoded. Return the seconds that this took."""
+        began = self._runtime.monotonic()
+        self._early_calls += 1
+        try:
+            if self.is_readable:
+                await asyncio.sleep(0)  # the earlier calls were woken, and continue first
+            await self.until(lambda: self.is_readable, timeout, "the log to be applied")
+        except TimeoutError as error:
+            raise Unavailable("not_online") from error
+        finally:
+            self._early_calls -= 1
+        if self._closed:
+            raise self._why_stopped()
+        return self._runtime.monotonic() - began
 
     def _submit(self, session: SessionClient, count: int, body: bytes) -> asyncio.Future[list[Sequenced]]:
         future: asyncio.Future[list[Sequenced]] = asyncio.get_running_loop().create_future()
@@ -454,7 +504,7 @@ class GroupMember:
         A strong query waits for the commands of calls that timed out or were cancelled, and then asks the leader for
         its commit index. A weak query returns at once, or when this member has applied ``min_index``. Pass the index of
         your own write to read it. Raises Unavailable after ``timeout`` seconds, and ValueError if the state machine
-        doesn't know the query.
+        doesn't know the query. A weak query without ``min_index`` raises Unavailable at once until ``is_readable``.
 
         A standby answers every query like a weak one, but doesn't wait for ``min_index``.
         """
@@ -467,13 +517,17 @@ class GroupMember:
         replica = self._member()
         if consistency is Consistency.STRONG:
             await self.catch_up(timeout)
-        elif replica.state.index < min_index:
+        elif not replica.is_readable and not min_index:
+            raise Unavailable("not_online")
+        elif replica.state.index < min_index or not replica.is_readable:
             try:
                 await self._conditions.until(
-                    lambda: replica.state.index >= min_index, timeout, f"index {min_index} to be applied"
+                    lambda: replica.state.index >= min_index and replica.is_readable,
+                    timeout,
+                    f"index {min_index} to be applied",
                 )
             except TimeoutError as error:
-                raise Unavailable("deadline") from error
+                raise self._too_late(f"index {min_index}, and this member is at {replica.state.index}") from error
         await replica.between_entries()
         if replica.phase is Phase.RESTORING or replica.state.is_within_entry:
             raise self._with_cause(Unavailable(replica.phase.value))
@@ -485,7 +539,7 @@ class GroupMember:
         try:
             await self._conditions.until(lambda: abandoned.isdisjoint(self._unanswered), timeout, "earlier commands")
         except TimeoutError as error:
-            raise Unavailable("deadline") from error
+            raise self._too_late("earlier commands of this member") from error
         return self._runtime.monotonic() - began
 
     async def between_entries(self) -> None:
@@ -504,8 +558,8 @@ class GroupMember:
 
         replica.read(done, timeout)
         if (error := await future) is not None:
-            if replica.leader == 0:
-                error.add_note("this member knows no leader; a majority of the members must be connected")
+            if isinstance(error, Unavailable) and error.reason == "deadline":
+                error = self._too_late("the latest state of the group")
             raise self._with_cause(error)
 
     # --- waiting ------------------------------------------------------------------------------------------------------
@@ -552,18 +606,29 @@ class When:
 
     async def online(self) -> None:
         """Wait until this member follows a leader and has caught up with the log."""
-        member = self._member
+        await self._until(lambda: self._member.is_online, "the group to be online")
+
+    async def _until(self, predicate: Callable[[], bool], what: str) -> None:
         try:
-            await member.until(lambda: member.is_online, self._timeout, "the group to be online")
+            await self._member.until(predicate, self._timeout, what)
         except TimeoutError as error:
-            if member.waits_for:
-                raise TimeoutError(f"{error}: {member.waits_for}") from None
+            if why := self._member.explain():
+                raise TimeoutError(f"{error}: {why}") from None
             raise
+
+    async def upgraded(self) -> None:
+        """Wait until the group has activated this member's code: its version, and its new fields and classes."""
+        member = self._member
+
+        def is_upgraded() -> bool:
+            return member.is_readable and member.state is not None and member.state.is_upgraded
+
+        await member.until(is_upgraded, self._timeout, "the upgrade, which needs all members to run the same code")
 
     async def leader(self) -> str:
         """Wait until there is a leader, and return its name."""
         while True:
-            await self._member.until(lambda: self._member.leader is not None, self._timeout, "a leader")
+            await self._until(lambda: self._member.leader is not None, "a leader")
             if (leader := self._member.leader) is not None:  # it may have changed before this task continued
                 return leader
 
@@ -575,13 +640,26 @@ class When:
         member = self._member
         try:
             async with asyncio.timeout(self._timeout) as waiting:
-                while not condition((result := await member.query(query, Consistency.WEAK)).value):
+                while not condition((result := await self._weak_query(query)).value):
                     await Committed(member, None).reaches(result.at + 1)
                 return result.value
         except TimeoutError:
             if not waiting.expired():
                 raise
             raise TimeoutError(f"waited {self._timeout} s for a condition of the query {query!r:.80}") from None
+
+    async def _weak_query(self, query: Any) -> QueryResult:
+        """Make a weak query. Wait while the member applies its log after a start, or reads a snapshot."""
+        member = self._member
+
+        def can_answer() -> bool:
+            return member.replica is not None and member.is_readable and member.replica.phase is not Phase.RESTORING
+
+        while True:
+            await member.until(can_answer, None, "the state")
+            await member.between_entries()
+            if can_answer():
+                return await member.query(query, Consistency.WEAK)
 
     def committed(self) -> Committed:
         """Wait for a log index, with ``reaches``."""

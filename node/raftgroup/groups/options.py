@@ -24,6 +24,8 @@ class ReplicaOptions(NamedTuple):
     unarchived_entries: int = 0  # entries after the position of the archive that are kept; 0 without an archive
     unarchived_bytes: int = 0  # and their size; the lower limit applies
     check_every: int = 1_000  # entries between two consistency checks
+    upgrade_delay: float | None = None  # for which all members run an upgrade before it is active; 5 in Network.join
+    accept_changes: bool = False  # start although this code gives old commands other outcomes; for the repair of a bug
     mark_every: float = 10.0  # interval at which a member logs how far its log reaches, if there are new entries
     clock_lead_ms: int = 500  # maximum distance of log time from the median of the voters' clocks
     proposal_timeout: float = 10.0

@@ -18,6 +18,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 from enum import IntEnum
+from ipaddress import ip_address
 
 MAX_NAMES = 1024
 MAX_ADDRESSES = 8  # of one name
@@ -34,6 +35,14 @@ def is_address(address: str, host_needed: bool = True) -> bool:
     """Accept ``host:port`` and ``[v6]:port``. Without ``host_needed``, accept ``:port`` too."""
     match = _ADDRESS.fullmatch(address)
     return match is not None and 1 <= int(match["port"]) <= 65535 and (bool(match["host"]) or not host_needed)
+
+
+def is_loopback(host: str) -> bool:
+    """Return whether only this machine can reach ``host``. Of all DNS names, that is true only for localhost."""
+    try:
+        return ip_address(host.strip("[]")).is_loopback
+    except ValueError:
+        return host == "localhost"
 
 
 def join_address(host: str, port: int) -> str:

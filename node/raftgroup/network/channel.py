@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
+from raftgroup.network.addresses import is_loopback
 from raftgroup.network.link import Link
 from raftgroup.network.messages import Opening, Reason
 
@@ -68,13 +69,16 @@ class MemberChannel:
     All channels to a peer share the queue of the connection, and its bound (``max_queue_bytes``).
     """
 
-    def __init__(self, number: int, group: bytes, key: bytes, on_close: Callable[[MemberChannel], None]) -> None:
+    def __init__(
+        self, number: int, group: bytes, key: bytes, on_close: Callable[[MemberChannel], None], is_local: bool = False
+    ) -> None:
         self.on_frame: OnFrame = _ignore_frame
         self.on_connected: OnPeer = _ignore_peer
         self.on_disconnected: OnPeer = _ignore_peer
         self.number = number
         self.group = group
         self._key = key
+        self._is_local = is_local
         self._on_close = on_close
         self._links: dict[str, Link] = {}
         self._peers: tuple[str, ...] = ()
@@ -109,7 +113,7 @@ class MemberChannel:
         return Opening(self.number, self.group, link.prove(self._key, self.group))
 
     def is_proven(self, link: Link, opening: Opening) -> bool:
-        return link.is_proven(self._key, opening)
+        return link.is_proven(self._key, opening) and (not self._is_local or is_loopback(link.connection.remote_host))
 
     def attach(self, link: Link) -> None:
         """Connect this channel to a live link after its peer has proven the key."""

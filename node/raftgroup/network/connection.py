@@ -17,6 +17,7 @@ from collections import deque
 from collections.abc import Callable
 
 from aiohttp import (
+    ClientConnectorError,
     ClientError,
     ClientSession,
     ClientTimeout,
@@ -102,10 +103,23 @@ class Connector:
         tls_error = tls_failure(error)
         if tls_error is not None:
             return DialFailed(Reason.TLS, describe_tls_error(tls_error))
-        if self._options.client_tls is not None and isinstance(error, ServerDisconnectedError):
-            # With TLS 1.3, the acceptor checks the dialler's certificate after the dialler has finished the handshake.
-            return DialFailed(Reason.UNREACHABLE, "disconnected after the TLS handshake; see the log of the other node")
-        return DialFailed(Reason.UNREACHABLE, str(error))
+        is_closed = isinstance(error, ServerDisconnectedError) or isinstance(error.__cause__, ConnectionResetError)
+        if not is_closed:
+            detail = str(error)
+        elif self._options.client_tls is None:
+            detail = "disconnected without an answer; if the other node uses TLS, this one needs a certificate too"
+        elif isinstance(error, ClientConnectorError):
+            detail = "disconnected during the TLS handshake; check that the other node uses TLS too"
+        else:  # with TLS 1.3, the acceptor checks the dialler's certificate after the dialler has finished
+            detail = "disconnected after the TLS handshake; check that the other node trusts this one's certificate"
+        return DialFailed(Reason.UNREACHABLE, detail)
+
+
+def _host(socket: PeerSocket, end: str) -> str:
+    """Return the address of one end of a new connection; empty if it is closed already."""
+    transport = socket.transport
+    address = transport.get_extra_info(end) if transport is not None and not transport.is_closing() else None
+    return address[0] if address else ""
 
 
 class Connection:
@@ -113,6 +127,7 @@ class Connection:
 
     def __init__(self, runtime: Runtime, socket: PeerSocket, options: NetworkOptions) -> None:
         self.reason: Reason | None = None
+        self.local_host, self.remote_host = _host(socket, "sockname"), _host(socket, "peername")
         self.queued_bytes = 0
         self.on_end: Callable[[Reason, str], object] = lambda reason, detail: None
         self._runtime = runtime
@@ -128,21 +143,6 @@ class Connection:
         self._silent = 0  # ticks since the last message
         self._stalled = 0  # ticks since the peer last read something, while a message was waiting
         runtime.spawn(self._write(), "write to peer")
-
-    @property
-    def local_host(self) -> str:
-        """This process's address on the connection; empty if it was never open."""
-        return self._host("sockname")
-
-    @property
-    def remote_host(self) -> str:
-        """The peer's address on the connection; empty if it was never open."""
-        return self._host("peername")
-
-    def _host(self, end: str) -> str:
-        transport = self._socket.transport
-        address = transport.get_extra_info(end) if transport is not None else None
-        return address[0] if address else ""
 
     # --- sending ------------------------------------------------------------------------------------------------------
 

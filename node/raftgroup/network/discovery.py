@@ -134,6 +134,12 @@ class Discovery:
         self._retry.set()
         self._retry.clear()
 
+    def failures(self) -> dict[str, str]:
+        """Return why the last dial failed, for each address of a peer that is not connected."""
+        missing = (name for name in self._known.names() if not self._is_connected(name))
+        addresses = [*self._known.unnamed(), *(self._known.addresses(name)[0] for name in missing)]
+        return {address: self._failures[address].detail for address in addresses if address in self._failures}
+
     def is_complete(self) -> bool:
         """Return whether all known peers are connected."""
         return not self._known.unnamed() and all(map(self._is_connected, self._known.names()))

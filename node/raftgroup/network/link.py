@@ -322,11 +322,12 @@ class Link:
 
 
 def _problem_between(own: Hello, peer: Hello) -> tuple[Reason, str] | None:
+    """The peer receives the explanation. One of another network must learn nothing about this process from it."""
+    if peer.network != own.network:
+        return Reason.WRONG_NETWORK, f"{peer.name} is in another network, {peer.network!r}; use the same network name"
     if messages.common_version(own.oldest, own.newest, peer) is None:
         versions = f"{peer.oldest} to {peer.newest}, {own.name} {own.oldest} to {own.newest}"
         return Reason.WRONG_VERSION, f"{peer.name} supports versions {versions}"
-    if peer.network != own.network:
-        return Reason.WRONG_NETWORK, f"{peer.name} is in network {peer.network}, {own.name} in {own.network}"
     if peer.process == own.process:
         return Reason.ITSELF, "the address is this process's own"
     if peer.name == own.name:

@@ -20,10 +20,12 @@ import socket
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from raftgroup.network.addresses import join_address
 from raftgroup.network.connection_slots import ConnectionSlots
+from raftgroup.network.sockets import abort
 from raftgroup.network.tls import describe_tls_error, tls_failure
 from raftgroup.runtime import Runtime
 
@@ -246,7 +248,7 @@ class Accepted:
             self._drop()
             listener.on_failure(self.address, why)
         else:
-            self._abort = transport.abort
+            self._abort = partial(abort, transport)
             listener.arriving.pop(self, None)
 
 

@@ -76,6 +76,7 @@ class Peers:
         self.port = 0  # set by ``start``
         self.address = ""  # host and port, set by ``start``
         self.counts = NetworkStatistics()
+        self.last_refusal = ""  # the host and the reason of the last connection that ended before its handshake
         self._runtime = runtime
         self._options = options if options is not None else NetworkOptions()
         self._versions = versions
@@ -149,8 +150,11 @@ class Peers:
         for link in list(self._links):
             link.end(Reason.CLOSED, why)
 
-    def channel(self, group: bytes, key: bytes) -> MemberChannel:
-        """Open the channel of a group. Raises ValueError if it is open already, or if an argument is invalid."""
+    def channel(self, group: bytes, key: bytes, is_local: bool = False) -> MemberChannel:
+        """Open the channel of a group. Raises ValueError if it is open already, or if an argument is invalid.
+
+        With ``is_local``, it accepts only peers on a loopback address. Use this for a key that is not a secret.
+        """
         if group in self._channels:
             raise ValueError(f"the channel of group {group.hex()} is open already")
         if not 1 <= len(group) <= 64 or not key:
@@ -158,7 +162,7 @@ class Peers:
         if self._channels_opened == MAX_CHANNEL:
             raise ValueError(f"a process can open at most {MAX_CHANNEL} channels")
         self._channels_opened += 1
-        channel = MemberChannel(self._channels_opened, group, key, self._close_channel)
+        channel = MemberChannel(self._channels_opened, group, key, self._close_channel, is_local)
         self._channels[group] = channel
         for link in list(self._live.values()):
             link.connection.send_control(ControlKind.OPEN, *channel.opening(link))
@@ -180,6 +184,14 @@ class Peers:
     def connected(self) -> tuple[str, ...]:
         """Return the peers with a live connection, sorted, including those that have proven no key."""
         return tuple(sorted(self._live))
+
+    def without_key(self, group: bytes) -> dict[str, bool]:
+        """Return the connected peers that have not proven the key of a channel, and whether each has tried."""
+        return {
+            name: any(opening.group == group for opening in link.openings.values())
+            for name, link in sorted(self._live.items())
+            if group not in link.proven
+        }
 
     def statistics(self) -> dict[str, PeerStatistics]:
         """Return the statistics by peer, for at most 1,024 peers."""
@@ -209,13 +221,17 @@ class Peers:
         self.counts.ended[Reason.TLS] += 1
         self.counts.failed_accepts += 1
         fields = {"address": address, "reason": str(Reason.TLS), "detail": detail}
-        level = logging.WARNING if self._is_new(address.rpartition(":")[0], detail) else logging.DEBUG
+        host = address.rpartition(":")[0]
+        self.last_refusal = f"{host or address}: {detail}"
+        level = logging.WARNING if self._is_new(host, detail) else logging.DEBUG
         _logger.log(level, "refused a connection", extra={"fields": fields})
 
     async def _accept(self, request: web.Request) -> web.StreamResponse:
         if self._options.server_tls is not None:
             transport = request.transport
-            problem = peer_problem(transport.get_extra_info("peercert") if transport is not None else None)
+            if transport is None or transport.is_closing():
+                return self._left_early()
+            problem = peer_problem(transport.get_extra_info("peercert"))
             if problem:
                 self._accept_failed(request.remote or "", problem)
                 return web.Response(status=403, text=problem)
@@ -227,14 +243,17 @@ class Peers:
         try:
             await socket.prepare(request)
         except ConnectionError:
-            self.counts.ended[Reason.LOST] += 1
-            return web.Response(status=400, text="disconnected before the WebSocket was open")
+            return self._left_early()
         link = self._begin(socket, request.remote or "", dial=0)
         link.on_proof = lambda: mark_authenticated(request)
         # In a separate task, because aiohttp would catch the exceptions of a channel's callbacks.
         self._runtime.spawn(self._run(link), f"read from {link.remote}")
         await link.finished.wait()
         return socket
+
+    def _left_early(self) -> web.Response:
+        self.counts.ended[Reason.LOST] += 1
+        return web.Response(status=400, text="disconnected before the WebSocket was open")
 
     async def _dial(self, address: str) -> DialResult:
         if self.names.paused:
@@ -329,7 +348,7 @@ class Peers:
         self.counts.wrong_keys += 1
         fields = {"peer": link.name, "address": link.remote, "group": opening.group.hex()}
         if self._is_new(link.name, opening.group.hex()):
-            _logger.warning("wrong group key; the peer gets no frames of the group", extra={"fields": fields})
+            _logger.warning("wrong key; the peer gets no frames of this group or stream", extra={"fields": fields})
         return False
 
     def admit(self, link: Link, last: bytes) -> tuple[Reason, str] | None:

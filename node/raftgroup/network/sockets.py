@@ -46,8 +46,7 @@ class DialledSocket(_CoarseHeartbeat, ClientWebSocketResponse[Literal[True]]):
         self.transport: asyncio.WriteTransport | None = connection.transport if connection is not None else None
 
     def abort(self) -> None:
-        if self.transport is not None:
-            self.transport.abort()
+        abort(self.transport)
         # aiohttp doesn't release a connection that was lost.
         self._answer.close()
 
@@ -58,8 +57,17 @@ class AcceptedSocket(_CoarseHeartbeat, web.WebSocketResponse[bool]):
         return await super().prepare(request)
 
     def abort(self) -> None:
-        if self.transport is not None:
-            self.transport.abort()
+        abort(self.transport)
+
+
+def abort(transport: asyncio.WriteTransport | None) -> None:
+    """Close a connection at once, in any state.
+
+    A TLS transport of asyncio drops its protocol when it is closed twice. Most of its methods then raise
+    AttributeError, and in Python 3.11.2 ``abort`` does too. So check ``is_closing`` before any other call.
+    """
+    if transport is not None and getattr(transport, "_ssl_protocol", True) is not None:
+        transport.abort()
 
 
 PeerSocket = DialledSocket | AcceptedSocket
@@ -80,7 +88,7 @@ def write_now(
     The transport buffers what the peer doesn't read, at most ``SMALL_BYTES``. The socket must not use compression, and
     the caller must not have closed it.
     """
-    if transport is None or transport.get_write_buffer_size() or transport.is_closing():
+    if transport is None or transport.is_closing() or transport.get_write_buffer_size():
         return False
     masked = isinstance(socket, ClientWebSocketResponse)
     frames, size = [], 0

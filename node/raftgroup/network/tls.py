@@ -14,7 +14,8 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Mapping
-from typing import Any, Self
+from pathlib import Path
+from typing import Any, NamedTuple, Self
 
 PEER_NAME = "peer.raftgroup.internal"
 _MAX_TURNS = 10
@@ -62,6 +63,46 @@ def _for_peers(purpose: ssl.Purpose, certificate: str, key: str, trust: str) -> 
         context.num_tickets = 0
     context.load_cert_chain(certificate, key)
     return context
+
+
+class Tls(NamedTuple):
+    """The PEM files for mutual TLS between members. All members can use the same ones.
+
+    Attributes:
+        certificate: must have the DNS name ``peer.raftgroup.internal``, and allow the use as server and as client.
+        key: the private key of the certificate, not encrypted.
+        ca: the authorities whose certificates this member accepts.
+    """
+
+    certificate: str | Path
+    key: str | Path
+    ca: str | Path
+
+
+def peer_contexts(files: Tls) -> tuple[ssl.SSLContext, ssl.SSLContext]:
+    """Return the contexts that accept and dial peers. Raises ValueError if peers with these files can't connect."""
+    certificate, key, ca = map(str, files)
+    for field, path in zip(files._fields, files, strict=True):
+        try:
+            is_pem = b"-----BEGIN " in Path(path).read_bytes()
+        except OSError as error:
+            raise ValueError(f"tls.{field}: can't read {path}: {error.strerror}") from error
+        if not is_pem:
+            raise ValueError(f"tls.{field}: {path} is not a PEM file")
+    chain = certificate, key, Path(ca).read_bytes().decode("ascii", "ignore")
+    try:
+        server, client = peer_server_context(*chain), peer_client_context(*chain)
+    except ssl.SSLError as error:
+        wanted = f"{certificate} must be a certificate, {key} its private key, and {ca} certificates"
+        raise ValueError(f"tls: {wanted} ({describe_tls_error(error)})") from error
+    try:
+        problem = peer_problem(try_handshake(server, client, PEER_NAME))
+    except ssl.SSLError as error:
+        problem = describe_tls_error(error)
+    if problem:
+        wanted = f"issue one with {ca}, for the DNS name {PEER_NAME}, and for the use as server and as client"
+        raise ValueError(f"tls.certificate: other members would reject {certificate} ({problem}); {wanted}")
+    return server, client
 
 
 def client_listener_context(certificate: str, key: str) -> ssl.SSLContext:

@@ -10,7 +10,7 @@ from raftgroup.network.messages import Reason
 
 @dataclass(frozen=True, slots=True)
 class NetworkOptions:
-    """Times in seconds."""
+    """Times in seconds. The two TLS contexts are for programs that build their own; others pass ``Tls`` to Network."""
 
     ping_every: float = 1.0
     silent_pings: int = 3  # a connection ends after this many pings without a message from the peer

@@ -55,7 +55,7 @@ class EntryType(IntEnum):
     CONSISTENCY_CHECK = 8  # each member stores its state hash at this index
     CHECK_RESULT = 9  # body: msgpack [index of the check, hash of the majority or nil]
     CONFIGURE = 10  # body: msgpack map of settings
-    SET_MACHINE_VERSION = 11  # body: msgpack int
+    SET_MACHINE_VERSION = 11  # body: msgpack int, or [version, declaration] of a ``SelfChecking`` machine
     RECOVERY = 12  # ends all sessions and keys after a lost majority; body: msgpack [recovery number, forced]
     SET_LOG_TIME_BACK = 13  # sets log time to the time of this entry, even if it is earlier
     MARK = 14  # the log of the sender has reached an index; body: msgpack int

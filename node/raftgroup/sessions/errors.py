@@ -1,13 +1,15 @@
 """Errors of a group. Every request ends with an answer or with one of these errors.
 
 GroupError
- ├── RequestRejected    not executed; repeating it has the same result
- ├── Unavailable        not executed; safe to repeat
- ├── OutcomeUnknown     may have been executed; repeat it only in the same session or with the same idempotency key
- ├── CommandFailed      the state machine raised an exception for the command
- ├── MemberStopped      this member stopped after an error; a command in progress may have been executed
- ├── NotBootstrapped    this node has no group yet
- └── MalformedPeer      a member sent a malformed message
+ ├── RequestRejected      not executed; repeating it has the same result
+ ├── Unavailable          not executed; safe to repeat
+ ├── OutcomeUnknown       may have been executed; repeat it only in the same session or with the same idempotency key
+ ├── CommandFailed        the state machine raised an exception for the command
+ ├── MemberStopped        this member stopped after an error; a command in progress may have been executed
+ ├── UpgradePending       not executed; the command uses an addition that some member may lack
+ ├── IncompatibleMachine  this code can't continue with the data of the group
+ ├── NotBootstrapped      this node has no group yet
+ └── MalformedPeer        a member sent a malformed message
 """
 
 from __future__ import annotations
@@ -64,10 +66,10 @@ class Unavailable(GroupError):
         "too_many_streams_per_principal",
     )
 
-    def __init__(self, reason: str) -> None:
+    def __init__(self, reason: str, detail: str = "") -> None:
         if reason not in self.REASONS:
             raise ValueError(f"unknown reason {reason!r}; the reasons are {', '.join(self.REASONS)}")
-        super().__init__(reason)
+        super().__init__(f"{reason}: {detail}" if detail else reason)
         self.reason = reason
 
 
@@ -92,6 +94,14 @@ class MemberStopped(GroupError):
     def __init__(self, cause: BaseException) -> None:
         super().__init__(f"this member has stopped: {type(cause).__name__}: {cause}")
         self.__cause__ = cause
+
+
+class UpgradePending(GroupError):
+    """The command uses a field, a class or a value that the group has not activated yet. It was not sent."""
+
+
+class IncompatibleMachine(GroupError):
+    """This code is older than that of its group, or would give acknowledged commands other outcomes."""
 
 
 class NotBootstrapped(GroupError):

@@ -11,13 +11,15 @@ from support.too_deep import frames_with_one_too_deep
 INCARNATION = b"i" * 16
 SAMPLES = {
     FrameKind.ANNOUNCE: (["a", 1],),
-    FrameKind.RAFT: (123, 1, None, [TimeoutNow(2)], 1 << 30),
+    FrameKind.RAFT: (123, 1, None, [TimeoutNow(2)], 1 << 30, 7),
     FrameKind.PROPOSE: ([b"x"],),
     FrameKind.PROPOSED: ([[1, 2, 3]],),
     FrameKind.SNAPSHOT_CHUNK: ([1, 2], 0, b"x"),
     FrameKind.SNAPSHOT_PROGRESS: (1, 2, None),
     FrameKind.LOG_END_WANTED: (),
     FrameKind.LOG_END: (3, 4),
+    FrameKind.MEMBERS_WANTED: (["a"], ["b"], 7),
+    FrameKind.MEMBERS_REJECTED: ("the leader has changed",),
 }
 
 
@@ -39,7 +41,7 @@ def test_a_missing_or_wrong_field_names_the_kind(kind):
     name = kind.name.title().replace("_", "")
     with pytest.raises(MalformedFrame, match=name):
         unpack_frame(pack_frame(kind, INCARNATION, 4, 5, *SAMPLES[kind][:-1]))
-    wrong = ["text"] * len(SAMPLES[kind])
+    wrong = [1.5] * len(SAMPLES[kind])
     with pytest.raises(MalformedFrame, match=name):
         unpack_frame(pack_frame(kind, INCARNATION, 4, 5, *wrong))
 

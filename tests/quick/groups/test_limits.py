@@ -37,7 +37,7 @@ def test_a_field_of_the_wrong_type_is_named():
 @pytest.mark.parametrize("check", [[1, 2, 3], ["1", 2], [1, "2"]], ids=str)
 def test_a_consistency_check_is_two_integers(check):
     with pytest.raises(ValueError, match=r"RaftFrame\.check"):
-        unpack_frame(pack_frame(FrameKind.RAFT, b"", 1, 2, 0, 1, check, [], 0))
+        unpack_frame(pack_frame(FrameKind.RAFT, b"", 1, 2, 0, 1, check, [], 0, 0))
 
 
 @pytest.mark.parametrize(

@@ -52,4 +52,7 @@ def test_only_the_public_names_can_be_imported():
 
 def test_a_group_shows_only_what_users_need():
     public = {name for name in dir(raftgroup.Group(None, None)) if not name.startswith("_")}
-    assert public == {"execute", "execute_many", "query", "when", "change_members", "leader", "committed", "close"}
+    assert public == {
+        *("execute", "execute_many", "query", "when", "leader", "leaders", "while_leading", "committed", "close"),
+        *("members", "change_members", "status", "recover", "backup"),
+    }

@@ -1,18 +1,19 @@
 """A decoded value is equal to the original, and a value of another type is not encoded."""
 
 from collections import defaultdict, deque
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from enum import Enum, Flag, StrEnum
 from functools import cached_property
 from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypeVar
+from uuid import UUID, uuid4
 
 import msgspec
 import pytest
 from sortedcontainers import SortedDict, SortedList
 
-from raftgroup.codec import Codec
+from raftgroup.codec import Codec, NotActive
 
 N = TypeVar("N", int, Decimal)
 
@@ -167,9 +168,70 @@ def test_attributes_that_python_maintains_are_not_mistaken_for_lost_ones():
     assert amount.text == codec.decode(codec.encode(amount)).text
 
 
-@pytest.mark.parametrize(("annotation", "value"), [(str, "a"), (list[str], ["list", "a"]), (Get, Get("a"))])
-def test_a_later_program_can_allow_none_and_then_further_classes(annotation, value):
-    old, optional, wide = (Codec(each, "value") for each in (annotation, annotation | None, int | annotation | None))
-    assert optional.decode(old.encode(value)) == wide.decode(optional.encode(value)) == value
-    with pytest.raises(ValueError, match="expected int or"):
-        wide.decode(old.encode(value))
+def record(*fields, kind=make_dataclass):
+    return kind("Job", [("key", str), *fields])
+
+
+class Row(NamedTuple):
+    key: str
+
+
+class LongerRow(NamedTuple):
+    count: int = 0
+    key: str = ""
+    tags: list[str] = []  # noqa: RUF012
+
+
+LongerRow.__name__ = "Row"
+Job, Counted = record(), record(("count", int, 0))
+Tagged = record(("tags", list[str], []), kind=msgspec.defstruct)
+Two, Three = Enum("Level", "LOW HIGH"), Enum("Level", "LOW MIDDLE HIGH")
+Wider = Flag("Access", "READ WRITE DELETE")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "known", "added", "part"),
+    [
+        (Job, Counted, Counted("a"), Counted("a", 1), "the field Job.count"),
+        (Job, Tagged, Tagged("a"), Tagged("a", ["b"]), "the field Job.tags"),
+        (Row, LongerRow, LongerRow(key="a"), LongerRow(1, "a"), "the field Row.count"),
+        (list[str], list[str | None], ["a"], [None], r"None in value\[\]"),
+        (Get | Drop, Get | Drop | Tree, Get("a"), Tree([]), "Tree in value"),
+        (Get | Drop, Get | Drop | float, Get("a"), 1, "float in value"),
+        (Two, Three, Three.HIGH, Three.MIDDLE, "the member Level.MIDDLE"),
+        (Access, Wider, Wider.READ, Wider.READ | Wider.DELETE, "the flag 4 of Access"),
+        (Literal["on"], Literal["on", "off"], "on", "off", "'off' in value"),
+    ],
+)
+def test_an_addition_changes_no_bytes_and_is_rejected_until_it_is_active(old, new, known, added, part):
+    before, after = Codec(old, "value"), Codec(new, "value")
+    between = Codec(new, "value", active=before.schema)
+    data = between.encode(known)
+    assert before.encode(before.decode(data)) == data
+    assert between.decode(data) == after.decode(data) == known
+    with pytest.raises(NotActive, match=f"{part} is new"):
+        between.encode(added)
+    assert after.decode(Codec(new, "value", active=before.schema, strict=False).encode(added)) == added
+    with pytest.raises(TypeError, match=f"this code lacks .*{part}"):
+        Codec(old, "value", active=after.schema)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        (Job, record(("count", int)), "the new field Job.count needs a default"),
+        (Job, record(("id", UUID, field(default_factory=uuid4))), "the same in every process"),
+        (str | None, str | int | None, "can't become a union"),
+        (dict[str, int], dict[str, float], r"lacks int in value.values\(\)"),
+        (tuple[int, int], tuple[int, int, int], "lacks 2 elements"),
+    ],
+)
+def test_a_change_that_would_not_decode_old_values_equally_is_rejected(old, new, message):
+    with pytest.raises(TypeError, match=message):
+        Codec(new, "value", active=Codec(old, "value").schema)
+
+
+def test_decoded_values_do_not_share_a_default():
+    data, codec = Codec(Row, "value").encode(Row("a")), Codec(LongerRow, "value")
+    codec.decode(data).tags.append("b")
+    assert codec.decode(data).tags == []

@@ -15,7 +15,6 @@ from raftgroup import (
     MemberStopped,
     Network,
     NotBootstrapped,
-    NotLeading,
     OutcomeUnknown,
     ReplicaOptions,
     StateMachine,
@@ -117,8 +116,6 @@ async def test_a_group_grows_and_shrinks_with_its_state(network, tmp_path):
         await second.when(SECONDS).online()
         leader = groups.pop(await first.when(SECONDS).leader())
         follower = next(iter(groups.values()))
-        with pytest.raises(NotLeading):
-            await follower.change_members(*groups)
         await leader.change_members(*groups)
         await leader.close()
         assert await follower.execute(Pop("a")) == [1]
@@ -205,9 +202,14 @@ async def test_an_os_error_without_a_number_fails_only_its_command(network, erro
 
 
 @pytest.mark.parametrize("typo", [lambda self: amount, lambda self: self.stat])  # noqa: F821
-async def test_a_misspelled_name_stops_the_member_because_its_correction_executes_the_command(network, typo):
-    with pytest.raises(MemberStopped, match=r"NameError|AttributeError"):
+async def test_a_misspelled_name_fails_only_its_command(network, typo):
+    with pytest.raises(CommandFailed, match=r"NameError|AttributeError"):
         await (await alone(network, doing(typo))).execute(Pop("a"))
+
+
+async def test_an_exception_that_cannot_be_shown_fails_only_its_command(network):
+    with pytest.raises(CommandFailed, match="apply raised KeyError"):
+        await (await alone(network, doing(lambda self: self.state[10**5000]))).execute(Pop("a"))
 
 
 async def test_a_result_is_limited_and_counts_with_its_size(network):
@@ -301,7 +303,8 @@ async def test_a_value_of_another_type_is_reported_and_the_corrected_class_conti
                 group._member.replica.snapshots.take()
             await group.when(SECONDS).committed().reaches(10_000)
     async with Network(NETWORK, tmp_path / "ada") as network:
-        group = await alone(network, noting(note=str | None, compare_state=compare_state), options)
+        corrected = noting(note=str | None, compare_state=compare_state)
+        group = await alone(network, corrected, options._replace(accept_changes=True))
         assert (await group.query()).value.last is None
 
 
@@ -319,9 +322,10 @@ async def _asynchronous(self, command: Pop, context: ApplyContext) -> None: ...
         (changed(apply=lambda self, command, context: None), "with the annotations"),
         (changed(apply=_asynchronous), "must not be async"),
         (changed(__annotations__={"state": Any}), "must declare the type of its state"),
-        (changed(__annotations__={"state": dict}), "Changed.state: the annotation dict is not supported"),
+        (changed(__annotations__={"state": dict}), "Changed: state: the annotation dict is not supported"),
         (changed(__annotations__={"state": "Missing"}), "'Missing' is not defined"),
-        (changed(__annotations__={"state": list[int]}), "Changed.state: expected list, not dict"),
+        (changed(__annotations__={"state": list[int]}), "Changed: state: expected list, not dict"),
+        (changed(version="2"), "Changed.version must be an integer"),
         (changed(__init__=lambda self, prefix: None), "no initial state"),
     ],
 )
@@ -376,8 +380,11 @@ async def test_waiting_for_a_member_ends_if_it_fails_before_it_is_online(network
 
 
 async def test_a_member_with_another_state_stops_and_the_others_continue(tmp_path):
+    def forget(self, command: Put | Pop, context: ApplyContext) -> list[int]:
+        return []
+
     async with AsyncExitStack() as stack:
-        _, groups = await three(stack, tmp_path, [Lists("x/"), Lists("x/"), Lists("y/")])
+        _, groups = await three(stack, tmp_path, [Lists(""), Lists(""), changed(apply=forget)])
         for number in range(8):
             await groups[0].execute(Put("a", [number]))
         with pytest.raises(MemberStopped, match="differs between members"):
@@ -414,6 +421,8 @@ async def test_a_member_without_a_quorum_is_not_bootstrapped(network):
 async def test_invalid_arguments_are_rejected(network, tmp_path):
     with pytest.raises(ValueError, match="must not be empty"):
         await network.join(Lists(""), key="")
+    with pytest.raises(ValueError, match="upgrade_delay must be from 0"):
+        await network.join(Lists(""), key="key", options=ReplicaOptions(upgrade_delay=-1))
     with pytest.raises(ValueError, match="1 to 99"):
         await network.join(Lists(""), key="key", initial_size=0)
     group = await network.join(Lists(""), key="key")

@@ -1,6 +1,8 @@
 """The programs of the guides for library users and of examples/ run, and print the documented output."""
 
+import os
 import re
+import shutil
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -12,7 +14,9 @@ from support.guides import blocks, read
 from support.paths import ROOT
 from support.ports import free_ports
 
-PAGES = read("docs/start/library.md") + read("docs/library/streams.md")
+PAGES = read("docs/start/library.md") + "".join(
+    read(f"docs/library/{page}.md") for page in ("streams", "network", "collections")
+)
 FILES = {block.code.split()[1]: block for block in blocks(PAGES) if block.language == "python"}  # named in a comment
 ENVIRONMENT = {"PYTHONPATH": str(ROOT / "node"), "PYTHONUNBUFFERED": "1"}
 TUTORIAL = """waiting for matching engine group to come online...
@@ -58,7 +62,7 @@ def test_an_example_prints_its_output(tmp_path, name, output):
     assert re.sub(r"matcher-\d", "matcher-N", output_of(ROOT / "examples" / name, tmp_path)) == output
 
 
-@pytest.mark.parametrize("name", ["together.py", "quotes.py"])
+@pytest.mark.parametrize("name", ["together.py", "quotes.py", "settings.py", "mails.py", "report.py"])
 def test_a_program_of_the_guide_prints_its_output(folder, name):
     assert output_of(name, folder) == FILES[name].output
 
@@ -73,10 +77,32 @@ def test_the_store_of_the_guide_survives_the_restart_of_one_of_three_processes(f
     first = free_ports(3)
     program = folder / "member.py"
     program.write_text(re.sub(r"740(\d)", lambda match: str(first + int(match[1]) - 1), program.read_text()))
+    last = survive_a_restart(folder, lambda name: [sys.executable, program, name], ENVIRONMENT, "colour")
+    assert last == "blue\n"
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
+def test_the_members_with_tls_survive_a_restart_on_the_python_of_the_system(folder):
+    """Debian 12 has Python 3.11.2, whose TLS transports differ from those of later releases."""
+    subprocess.run(["sh", "-ec", blocks(read("docs/library/network.md"))[0].code], cwd=folder, check=True)
+    python = shutil.which("python{}.{}".format(*sys.version_info), path=os.defpath) or sys.executable
+    first = free_ports(3)
+    ports = {name: str(first + number) for number, name in enumerate(("one", "two", "three"))}
+    addresses = [f"127.0.0.1:{port}" for port in ports.values()]
+    packages = [path for path in sys.path if path.endswith("-packages")]
+    environment = {**ENVIRONMENT, "PYTHONPATH": os.pathsep.join([ENVIRONMENT["PYTHONPATH"], *packages])}
+    last = survive_a_restart(
+        folder, lambda name: [python, "secure_member.py", name, ports[name], *addresses], environment, "colour green"
+    )
+    assert last == "was blue\n"
+
+
+def survive_a_restart(folder, command_of, environment, last_line) -> str:
+    """Write a value, kill a member, change the value, and return the restarted member's answer to ``last_line``."""
 
     def start(name):
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
-        process = subprocess.Popen([sys.executable, program, name], cwd=folder, env=ENVIRONMENT, **pipes)
+        process = subprocess.Popen(command_of(name), cwd=folder, env=environment, **pipes)
         stack.enter_context(process)
         stack.callback(process.kill)
         return process
@@ -94,4 +120,4 @@ def test_the_store_of_the_guide_survives_the_restart_of_one_of_three_processes(f
         assert answer(two, "colour blue") == "was red\n"
         one = start("one")
         assert one.stdout.readline() == "online\n"
-        assert answer(one, "colour") == "blue\n"
+        return answer(one, last_line)

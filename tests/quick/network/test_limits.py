@@ -84,7 +84,7 @@ def test_new_service_records_do_not_affect_configured_addresses():
 
 
 def transport(buffered=0, closing=False):
-    return Mock(get_write_buffer_size=lambda: buffered, is_closing=lambda: closing)
+    return Mock(get_write_buffer_size=lambda: buffered, is_closing=lambda: closing, get_extra_info={}.get)
 
 
 def test_only_up_to_64_kibibytes_are_written_at_once_to_an_idle_socket():

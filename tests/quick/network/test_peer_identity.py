@@ -53,7 +53,7 @@ async def test_no_frames_are_exchanged_with_a_wrong_group_key(members, caplog):
     assert one.channel.peers() == ("other",)
     assert not one.channel.send("stranger", b"secret")
     assert one.frames("stranger") == []
-    warned = [record for record in caplog.records if record.message.startswith("wrong group key")]
+    warned = [record for record in caplog.records if record.message.startswith("wrong key")]
     assert [(record.fields["peer"], record.fields["group"]) for record in warned] == [("stranger", GROUP.hex())]
 
 

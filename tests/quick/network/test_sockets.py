@@ -1,8 +1,12 @@
 """WebSocket frames, parsed according to RFC 6455."""
 
+import asyncio
+import ssl
+from asyncio.sslproto import SSLProtocol
+
 import pytest
 
-from raftgroup.network.sockets import websocket_frame
+from raftgroup.network.sockets import abort, websocket_frame, write_now
 
 
 def parts(frame: bytes) -> tuple[int, bool, bytes]:
@@ -23,6 +27,16 @@ def parts(frame: bytes) -> tuple[int, bool, bytes]:
 def test_a_frame_contains_the_message(size: int, masked: bool) -> None:
     message = bytes(place * 7 % 256 for place in range(size))
     assert parts(websocket_frame(message, masked=masked)) == (0x82, masked, message)
+
+
+async def test_a_tls_transport_that_was_closed_twice_takes_no_message_and_can_be_aborted(monkeypatch) -> None:
+    protocol = SSLProtocol(asyncio.get_running_loop(), asyncio.Protocol(), ssl.create_default_context(), None)
+    transport = protocol._get_app_transport()
+    monkeypatch.setattr(type(transport), "abort", lambda self: self._ssl_protocol._abort())  # as in Python 3.11.2
+    transport.close()
+    transport.close()
+    assert not write_now(None, transport, b"late")
+    abort(transport)
 
 
 def test_each_frame_has_a_new_mask() -> None:

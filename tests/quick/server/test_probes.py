@@ -10,7 +10,8 @@ import pytest_asyncio
 from aiohttp.test_utils import TestClient, TestServer
 
 from orderbook.server.health import NodeHealth
-from orderbook.server.probes import STALLED_SECONDS, probe_application, why_not_ready
+from orderbook.server.probes import probe_application, why_not_ready
+from raftgroup.groups.administration import STALLED_SECONDS
 from raftgroup.groups.replica.replica import Phase
 from support.groups.members import Members
 from support.waiting import until

@@ -76,7 +76,7 @@ def test_every_order_is_decoded(order):
     [
         ({"name": 5, "points": []}, "Drawing.name: expected str"),
         ({"name": "x"}, "Drawing: the field points is missing"),
-        ({"name": "x", "points": [["one"]]}, r"Drawing.points\[0\].x: expected int"),
+        ({"name": "x", "points": [{"x": "one"}]}, r"Drawing.points\[0\].x: expected int"),
         (5, "Drawing"),
     ],
 )
@@ -109,7 +109,7 @@ class Note(NamedTuple):
 
 
 def test_a_message_of_a_topic_has_up_to_a_mebibyte():
-    codec, largest = MessageCodec(Note), Note("x" * (MIB - 6))
+    codec, largest = MessageCodec(Note), Note("x" * (MIB - 11))
     assert codec.decode(codec.encode(largest)) == largest
     with pytest.raises(ValueError, match=f"not {MIB + 1}"):
         codec.encode(Note(largest.text + "x"))

@@ -85,7 +85,7 @@ def control_message(data: bytes) -> Any:
 
 
 def raft_frame(*messages: Any) -> bytes:
-    return pack_frame(FrameKind.RAFT, INCARNATION, 1, 2, 5, 1, [3, 4], messages, 0)
+    return pack_frame(FrameKind.RAFT, INCARNATION, 1, 2, 5, 1, [3, 4], messages, 0, 0)
 
 
 def record(channel: int, body: bytes) -> bytes:
@@ -109,6 +109,7 @@ DECODERS = {
             pack_frame(FrameKind.SNAPSHOT_CHUNK, INCARNATION, 1, 2, [9, 3, encode(CONFIGURATION), 1, 99], 0, b"chunk"),
             pack_frame(FrameKind.SNAPSHOT_PROGRESS, INCARNATION, 1, 2, 9, 5, None),
             pack_frame(FrameKind.LOG_END, INCARNATION, 1, 2, 3, 4),
+            pack_frame(FrameKind.MEMBERS_WANTED, INCARNATION, 1, 2, ["a"], ["b"], 7),
         ],
     ),
     "records": Decoder(

@@ -18,6 +18,6 @@ def to_wire(message: Message) -> tuple[Any, ...]:
 
 def from_wire(value: Any) -> Message:
     """Return what a member decodes if it receives ``value`` as a message. Raises ValueError."""
-    frame = unpack_frame(pack_frame(FrameKind.RAFT, b"", 1, 2, 0, 1, None, [value], 0))
+    frame = unpack_frame(pack_frame(FrameKind.RAFT, b"", 1, 2, 0, 1, None, [value], 0, 0))
     assert isinstance(frame, RaftFrame)
     return frame.messages[0]

@@ -37,6 +37,7 @@ class ReplicaDouble:
     def __init__(self, state: ReplicatedState) -> None:
         self.state = state
         self.phase = Phase.MEMBER
+        self.is_readable = True
         self.leader = 1
 
 

@@ -158,6 +158,8 @@ class Feeds:
                 f"the state machine {self._group.machine.signature!r} has only events, for admins and auditors",
             )
         if request.pair is not None and self.is_book and request.pair not in self._pairs():
+            if not replica.is_readable:  # the rest of its log may define the pair
+                raise Unavailable("not_online")
             raise FeedNotFound("unknown_pair", f"this group has no pair {request.pair}")
 
     async def between_entries(self) -> None:

@@ -59,19 +59,20 @@ class Housekeeping:
             self.initial_done = True
             if state.has_foreign_sessions:
                 entries.append(Request(EntryType.RESTORED, msgpack.packb([self._recovery_number, ""])))
-            if self._is_new_group and state.machine.version > state.machine_version:  # it has no release to return to
-                self._add(entries, EntryType.SET_MACHINE_VERSION, msgpack.packb(state.machine.version))
+            if self._is_new_group and not state.is_upgraded:  # it has no release to return to
+                self._add(entries, EntryType.SET_MACHINE_VERSION, state.activation(state.machine.version))
             initial = state.machine.initial_commands()
             entries += [Request(EntryType.PLAIN_COMMANDS, body, 1) for body in initial]
         starts_log_time = stamp_ms > 0 and not state.has_begun
         if starts_log_time or state.is_due(stamp_ms, elapsed_ms):
             self._add(entries, EntryType.TICK)
-        if state.index - self._last_check >= self._check_every:
+        if state.index - self._last_check >= self._check_every or state.upgrade_index > self._last_check:
             self._add(entries, EntryType.CONSISTENCY_CHECK)
         if result is not None:
             self._add(entries, EntryType.CHECK_RESULT, msgpack.packb([result.check_index, result.hash]))
-        if version > state.machine_version and not state.settings.hold_machine_version:
-            self._add(entries, EntryType.SET_MACHINE_VERSION, msgpack.packb(version))
+        is_upgrade = version > state.machine_version or (version == state.machine.version and not state.is_upgraded)
+        if is_upgrade and not state.settings.hold_machine_version:
+            self._add(entries, EntryType.SET_MACHINE_VERSION, state.activation(version))
         if memory and memory != state.settings.member_memory:
             self._add(entries, EntryType.CONFIGURE, encode_changes({"member_memory": memory}))
         return entries

@@ -9,7 +9,7 @@ If the disk of the leader is full or stalled, it transfers the leadership to ano
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -105,9 +105,12 @@ class Leadership:
         times = self._clocks.read(self._runtime.monotonic()) if self._is_ready() else (0, 0)
         return encode_entry([encode_proposal(proposal)], *times)
 
-    def add_report(self, member: int, clock_ms: int, version: int, check: tuple[int, int] | None, memory: int) -> None:
+    def add_report(
+        self, member: int, clock_ms: int, version: int, check: tuple[int, int] | None, memory: int, declaration: int = 0
+    ) -> None:
         """Store what a member reported with a Raft message."""
-        self._reports.add(member, clock_ms, self._runtime.monotonic(), version, self._elapsed_ms, check, memory)
+        now = self._runtime.monotonic()
+        self._reports.add(member, clock_ms, now, version, self._elapsed_ms, check, memory, declaration)
 
     def log_time_ahead_ms(self) -> int | None:
         """Return how far log time is ahead of the voters' clocks, or None if this isn't known.
@@ -127,7 +130,11 @@ class Leadership:
         version, since_ms = self._reports.common_version(members, state.machine.version)
         if version <= state.machine_version or not state.has_begun:  # a new group starts with the newest version
             return None
-        return VersionRaise(version, max(0, since_ms + state.settings.version_soak_ms - self._elapsed_ms))
+        return VersionRaise(version, max(0, since_ms + self._upgrade_delay_ms() - self._elapsed_ms))
+
+    def _upgrade_delay_ms(self) -> int:
+        delay = self._options.upgrade_delay
+        return self._state().settings.version_soak_ms if delay is None else round(delay * 1000)
 
     def committed(self) -> bool:
         """Start to accept requests if the first entry of this term was committed. Return whether that happened."""
@@ -193,6 +200,34 @@ class Leadership:
             with suppress(NotLeader, MembershipRejected):
                 node.propose_membership(voters, learners, node.configuration_index)
 
+    def change_members(
+        self, voters: Sequence[str], learners: Sequence[str], unassigned: Iterable[Member], expected_index: int
+    ) -> str:
+        """Take the next step towards the members with these names. Return why that is impossible now, or "".
+
+        A new voter first becomes a learner. ``expected_index`` is the ``configuration_index`` that the caller has seen,
+        so a request that was delayed can't undo a later change.
+        """
+        node, present = self._node, self._node.configuration
+        members = (*present.learners, *present.outgoing, *present.voters)
+        known = {member.name: member for member in (*unassigned, *members)}
+        if unknown := sorted({*voters, *learners} - known.keys()):
+            return f"no node without a group is connected as {', '.join(unknown)}"
+        voting, following = [known[name] for name in voters], [known[name] for name in learners]
+        active = {node.id, *(peer.id for peer in node.progress() if peer.recent_active)}
+        silent = sorted(member.name for member in voting if member.id not in active)
+        if new := [member for member in voting if member not in members]:
+            voting, following = [*present.voters], [*present.learners, *new]
+        elif node.leads and 2 * len(silent) >= len(voting):
+            return f"the new voters would have no majority without {', '.join(silent)}, which the leader can't reach"
+        try:
+            node.propose_membership(voting, following, expected_index)
+        except NotLeader:
+            return "the leader has changed"
+        except MembershipRejected as error:
+            return error.sentence
+        return ""
+
     def applied(self, applied: Applied) -> None:
         """Process a housekeeping entry that this member has applied."""
         self._housekeeping.applied(applied.type)
@@ -226,10 +261,14 @@ class Leadership:
         self._clocks.tick(now, state.elapsed_ms, median_ms)
         stamp_ms, self._elapsed_ms = self._clocks.read(now)
         version = self._reports.supported_version(
-            node.members, state.machine.version, self._elapsed_ms, state.settings.version_soak_ms
+            node.members, state.machine.version, self._elapsed_ms, self._upgrade_delay_ms()
         )
+        if state.declaration_hash and not self._reports.all_run(node.members, state.declaration_hash, now):
+            version = 0
         memory = self._reports.least_memory(node.members, self._options.memory, state.settings.member_memory)
         result = self._reports.check_result(node.quorum)
+        if state.self_checking is not None and node.term_at(state.index) != node.term:
+            version, result = 0, None  # the rest of the log may show that this code computes another state
         number = 0 if state.lineage else node.id  # the id is random, so that no two groups get the same lineage
         for request in self._housekeeping.due(stamp_ms, self._elapsed_ms, result, version, memory):
             proposal = encode_proposal(Proposal([request], "", Role.ADMIN, number=number))

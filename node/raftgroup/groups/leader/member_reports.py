@@ -10,6 +10,8 @@ from raftgroup.raft import (
     VoteResult,
 )
 
+RUNNING_SECONDS = 1.0  # a member without a report in this time may have stopped
+
 
 class MemberReports:
     """What the members report with their Raft messages, and the leader's conclusions.
@@ -23,6 +25,7 @@ class MemberReports:
         self._own_id = own_id
         self._clocks: dict[int, tuple[int, float]] = {}
         self._versions: dict[int, tuple[int, int]] = {}  # id -> (version, elapsed time since it is supported)
+        self._declarations: dict[int, int] = {}  # id -> hash
         self._checks: dict[int, dict[int, int]] = {}  # index of the check -> id -> hash
         self._memory: dict[int, int] = {}  # id -> bytes
         self._term_began_ms = 0  # elapsed time
@@ -37,12 +40,14 @@ class MemberReports:
         elapsed_ms: int,
         check: tuple[int, int] | None,
         memory: int = 0,
+        declaration: int = 0,
     ) -> None:
         """Store a report that arrived at ``at`` (monotonic seconds) and ``elapsed_ms`` (elapsed time of the group)."""
         self._clocks[member] = (clock_ms, at)
         known = self._versions.get(member)
-        if known is None or known[0] != version:
+        if known is None or known[0] != version or (declaration and self._declarations[member] != declaration):
             self._versions[member] = (version, elapsed_ms)
+            self._declarations[member] = declaration
         self._memory[member] = memory
         if check is not None:
             self.add_hash(member, *check)
@@ -103,6 +108,14 @@ class MemberReports:
         reports = [self._versions.get(member, (0, 0)) for member in members if member != self._own_id]
         versions, times = zip((own, self._term_began_ms), *reports, strict=True)
         return min(versions), max(times)
+
+    def all_run(self, members: Iterable[int], declaration: int, at: float) -> bool:
+        """Return whether all other members are running at ``at``, and report this hash of their declaration."""
+        return all(
+            self._declarations.get(member) == declaration and at - self._clocks[member][1] < RUNNING_SECONDS
+            for member in members
+            if member != self._own_id
+        )
 
     def least_memory(self, members: Iterable[int], own: int, agreed: int) -> int:
         """Return the memory limit of the smallest member in bytes. ``agreed`` is used for members without a report."""

@@ -41,6 +41,8 @@ from raftgroup.packing import shown
 from raftgroup.raft import Member
 from raftgroup.runtime import Runtime, Timer
 
+WAITING_TO_BE_ADDED = "waiting to be added to the group"
+
 
 class View(NamedTuple):
     """What a node announces. ``incarnation`` is empty while it has no group.
@@ -57,6 +59,7 @@ class View(NamedTuple):
     known_log: KnownLog | None = None  # the receiver's log, as far as the sender knows it
     logs_by_id: tuple[tuple[int, KnownLog], ...] = ()  # the same without a question, for each id of the receiver's name
     origin: Origin | None = None  # of the state with which the sender starts a group, or has started it
+    ancestors: tuple[bytes, ...] = ()  # incarnations that the sender's has replaced; see ``GroupSetup``
 
     def to_wire(self) -> list[Any]:
         return [
@@ -69,6 +72,7 @@ class View(NamedTuple):
             list(self.known_log) if self.known_log is not None else None,
             [[id, *known] for id, known in self.logs_by_id],
             encode_record(self.origin) if self.origin is not None else None,
+            *([list(self.ancestors)] if self.ancestors else []),
         ]
 
 
@@ -107,7 +111,8 @@ def view_from_wire(fields: list[Any]) -> View:
     logs = known_logs_from_wire(known_logs)
     origin = decode_record(origin, Origin) if type(origin) is bytes else None
     known = known_log_from_wire(known_log)
-    return View(own, initial_size, incarnation, _members(first), _members(sees), known, logs, origin)
+    ancestors = tuple(fields[9]) if len(fields) > 9 and type(fields[9]) is list else ()
+    return View(own, initial_size, incarnation, _members(first), _members(sees), known, logs, origin, ancestors)
 
 
 def _members(rows: Any) -> tuple[Member, ...]:
@@ -145,7 +150,7 @@ def decide(group: bytes, own: View, others: Mapping[str, View], given: bytes = b
         return Wait(f"two members have the same name ({names})")
     unlike = sorted(name for name, view in others.items() if (view.origin is None) != (own.origin is None))
     if unlike:
-        return Wait(f"waiting for {', '.join(unlike)}: all nodes or none must have restored a state from an archive")
+        return Wait(f"waiting for {', '.join(unlike)}: all nodes or none must start with a restored state")
     differing = sorted(name for name, view in others.items() if view.sees != seen)
     if differing:
         return Wait(f"waiting until {', '.join(differing)} find the same members ({names})")
@@ -195,7 +200,7 @@ class BootstrapProtocol:
     def waits_for(self) -> str:
         """What prevents this node from taking part, as a sentence for users."""
         if isinstance(self._decision, Join):
-            return f"waiting to be added to the group of incarnation {self._decision.incarnation.hex()}"
+            return f"{WAITING_TO_BE_ADDED} of incarnation {self._decision.incarnation.hex()}"
         if isinstance(self._decision, Begin):
             return "waiting for the disk to start the group"
         return self._source.waits_for if self._source and self._source.origin is None else self._decision.reason

@@ -11,10 +11,20 @@ import asyncio
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from raftgroup.groups.frames import Announce, Frame, FrameKind, LogEnd, LogEndWanted, MalformedFrame, unpack_frame
+from raftgroup.groups.frames import (
+    Announce,
+    Frame,
+    FrameKind,
+    LogEnd,
+    LogEndWanted,
+    MalformedFrame,
+    MembersRejected,
+    MembersWanted,
+    unpack_frame,
+)
 from raftgroup.groups.identity import MAX_MEMBER_ID
 from raftgroup.groups.lifecycle.bootstrap import BootstrapProtocol, View, pack_announcement, view_from_wire
-from raftgroup.groups.lifecycle.recovery import Note, recovered_entries
+from raftgroup.groups.lifecycle.recovery import Note, Superseded, recovered_entries
 from raftgroup.groups.lifecycle.source import Source, adopt_first_snapshot, write_first_snapshot
 from raftgroup.groups.options import ReplicaOptions
 from raftgroup.groups.replica.log_verification import LogVerification, marks_in
@@ -64,6 +74,7 @@ class GroupSetup(NamedTuple):
     on_failure: Callable[[BaseException], None]
     tracer: Tracer | None = None
     source: Source | None = None  # of the first state; not used by a node that knows the incarnation of its group
+    stops_ancestors: bool = False  # connected members of the incarnations that this one has replaced then stop
 
 
 class Membership:
@@ -87,6 +98,8 @@ class Membership:
         self._verification: LogVerification | None = None
         self._announcing: Timer | None = None
         self._entering: asyncio.Task[None] | None = None
+        self._change_problem = ""  # why the leader has rejected the last MEMBERS_WANTED of this member
+        self._ancestors: tuple[bytes, ...] = ()
         self._restarted = False  # the member id was read from the disk, which may be an old copy
         self._closed = False
 
@@ -106,7 +119,7 @@ class Membership:
         the old incarnation could form a majority. The directory becomes obsolete when a member of the configured
         incarnation is connected. ``note`` is the principal whose recovery this call completes.
 
-        Raises DecoderDiffers, and what ``Store.open`` raises if the directory is in use or damaged.
+        Raises DecoderDiffers, IncompatibleMachine, and what ``Store.open`` raises for a locked or damaged directory.
         """
         check_decoder()
         worker = setup.runtime.worker("log")
@@ -129,11 +142,17 @@ class Membership:
         membership = cls(setup, store, worker, identity)
         membership.on_entered, membership.on_obsolete = on_entered, on_obsolete
         membership._restarted = recovered.identity is not None
+        if setup.stops_ancestors:
+            membership._ancestors = await run_on(worker, lambda: ancestors(setup.filesystem, setup.directory))
         if await membership._is_superseded():
             membership.superseded_by = setup.options.incarnation
             membership._ask_for_incarnations()
         elif identity.incarnation or recovered.snapshot is not None:
-            await membership._start(recovered, note=note)
+            try:
+                await membership._start(recovered, note=note)
+            except Exception:
+                await membership.close()  # other code can then open the directory
+                raise
         else:
             left = await run_on(worker, lambda: previous_incarnation(setup.filesystem, setup.directory))
             membership._find_group(setup.options.incarnation or left)
@@ -248,6 +267,7 @@ class Membership:
         configuration = decode_configuration((snapshot or self.identity).configuration)
         configuration_index = snapshot.configuration_index if snapshot is not None else 0
         entries = [Entry(*entry) for entry in recovered.entries]
+        state.check_activations(entry.payload for entry in entries if entry.index > state.index)
         hard_state = HardState(*recovered.hard_state)
         missing = recovered_entries(self._setup.group_id, self.identity, hard_state, entries, snapshot, note)
         if missing:
@@ -344,12 +364,36 @@ class Membership:
                 self.replica.transport.send(frame.sender, FrameKind.LOG_END, node.last_term, node.last_index)
             elif type(frame) is LogEnd:
                 self.log_ends[peer] = (frame.term, frame.index)
+            elif type(frame) is MembersWanted:
+                if problem := self._change_members(
+                    self.replica, frame.voters, frame.learners, frame.configuration_index
+                ):
+                    self.replica.transport.send(frame.sender, FrameKind.MEMBERS_REJECTED, problem)
+            elif type(frame) is MembersRejected:
+                self._change_problem = frame.problem
             else:
                 self.replica.on_frame(peer, frame)
         except (MalformedFrame, MalformedPeer, ValueError):
             self.frames_refused += 1
             if self.replica is not None:
                 self.replica.statistics.frames_dropped += 1
+
+    def ask_for_members(self, voters: list[str], learners: list[str]) -> str:
+        """Ask the leader for the next step towards these members. Return why it has rejected the last one, or ""."""
+        replica, problem, self._change_problem = self.replica, self._change_problem, ""
+        if replica is None or not replica.leader:
+            return "this member knows no leader; a majority of the voters must be connected"
+        index = replica.node.configuration_index
+        if replica.leads:
+            return self._change_members(replica, voters, learners, index)
+        replica.transport.send(replica.leader, FrameKind.MEMBERS_WANTED, voters, learners, index)
+        return problem
+
+    def _change_members(self, replica: Replica, voters: list[str], learners: list[str], index: int) -> str:
+        if replica.phase is not Phase.MEMBER:
+            return f"the leader is in the phase {replica.phase}"
+        replica.wake()
+        return replica.leadership.change_members(voters, learners, self.unassigned_nodes.values(), index)
 
     def _is_for_this_member(self, frame: Frame) -> bool:
         _, member_id, incarnation, _ = self.identity
@@ -384,6 +428,8 @@ class Membership:
                 replica.wake()
             return
         self.unassigned_nodes.pop(peer, None)
+        if replica is not None and replica.phase is not Phase.STOPPED and self.identity.incarnation in view.ancestors:
+            replica.fail(Superseded(peer, view.incarnation))
         same_group = replica if view.incarnation == self.identity.incarnation else None
         if same_group is not None:
             self._check_own_log(same_group, peer, view)
@@ -429,11 +475,12 @@ class Membership:
         first = decode_configuration(self.identity.configuration).voters if self.identity.configuration else ()
         view = View(member, self._setup.options.initial_size, self.identity.incarnation, first, (member,))
         replica = self.replica
-        if (
-            replica
-            and (origin := replica.state.archive.origin)
-            and replica.node.configuration_index == origin.index + 1
-        ):
+        origin = replica.state.archive.origin if replica else None
+        if self._setup.stops_ancestors:
+            earlier = (*self._ancestors, origin.incarnation) if origin else self._ancestors
+            # A recovery that was interrupted leaves the present incarnation among the ancestors.
+            view = view._replace(ancestors=tuple(each for each in earlier if each != view.incarnation))
+        if replica and origin and replica.node.configuration_index == origin.index + 1:
             return view._replace(first_members=replica.node.configuration.voters, origin=origin)
         return view
 

@@ -16,6 +16,10 @@ Old members may return, even a majority of them. When the new incarnation is con
 directories don't take part, and are moved aside when a member of the new incarnation is connected. The survivor's
 directory stores its earlier incarnations. So it can also be opened with the old incarnation, as long as the new one
 isn't configured.
+
+Without an operator, the new incarnation may be forgotten in a configuration. With ``GroupSetup.stops_ancestors``, the
+survivor therefore announces its earlier incarnations, and a member of one of them stops (``Superseded``). It keeps its
+directory, because the recovery may have been a mistake.
 """
 
 from __future__ import annotations
@@ -38,6 +42,16 @@ ASK_SECONDS = 2.0
 
 class RecoveryRefused(GroupError):
     """The request doesn't match the state of the group."""
+
+
+class Superseded(GroupError):
+    """The group was recovered, or restored from a backup, without this member."""
+
+    def __init__(self, peer: str, incarnation: bytes) -> None:
+        super().__init__(
+            f"{peer} has recovered or restored the group without this member; to move this member's data aside and "
+            f'let it be added again, join with ReplicaOptions(incarnation=bytes.fromhex("{incarnation.hex()}"))'
+        )
 
 
 class Note(NamedTuple):

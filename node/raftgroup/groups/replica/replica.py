@@ -120,6 +120,9 @@ class Replica:
         self._reacted = 0.0  # seconds of the turns that ran at once, since the last scheduled one
         self._leader = 0  # the leader at the end of the last turn
         self._caught_up = False  # whether it was online since the start, or since a snapshot replaced its state
+        self._log_end = node.last_term, node.last_index  # at the start
+        self._accepts_changes = options.accept_changes  # until it is online
+        self.is_readable = self._has_earlier_state()  # whether weak reads may see the state
         self._ticker = Ticker(runtime, options.tick, self._tick)
 
     # --- starting and stopping ----------------------------------------------------------------------------------------
@@ -141,6 +144,25 @@ class Replica:
         """Stop for good. Waiting requests raise an error. The log stays as it is."""
         if self.phase is Phase.STOPPED:
             return
+        self._stop_turns()
+        self.snapshots.stop()
+
+    async def stop_with_snapshot(self) -> Exception | None:
+        """Stop, and write a snapshot, so that the next start applies no command again. Return why that failed.
+
+        A state that is incomplete or wrong is not written.
+        """
+        await self.between_entries()
+        if self.phase is not _MEMBER or not self.is_readable:
+            self.stop()
+            return None
+        self._stop_turns()
+        try:
+            return await self.snapshots.take_last()
+        finally:
+            self.snapshots.stop()
+
+    def _stop_turns(self) -> None:
         self.phase = Phase.STOPPED
         self._ticker.stop()
         self._committed.clear()
@@ -148,7 +170,6 @@ class Replica:
         self._group_commit.end()
         self.proposals.stop()
         self._reads.stop("stopped")
-        self.snapshots.stop()
 
     def withdraw(self, phase: Phase) -> None:
         """Stop answering, voting and writing snapshots, because the log or the state is wrong."""
@@ -184,6 +205,20 @@ class Replica:
     @property
     def is_online(self) -> bool:
         """Whether this member follows a leader and has caught up with the log."""
+        return self.is_readable and self._keeps_up()
+
+    def _has_earlier_state(self) -> bool:
+        """Return whether the state contains every entry that this member may have applied before it started.
+
+        The commit index is not stored, so that is its whole log. The end of the log may never be committed, but then an
+        entry of a later term is. A member with an empty log may replace one that lost its disk, so it must catch up.
+        """
+        (last_term, last_index), state = self._log_end, self.state
+        if not last_index:
+            return self._keeps_up()
+        return state.has_begun and (state.index >= last_index or (self.node.term_at(state.index) or 0) > last_term)
+
+    def _keeps_up(self) -> bool:
         keeps_up = self._apply_lag.keeps_up(self.state.index, self.node.known_commit)
         return self._follows and self.state.has_begun and keeps_up and not self.state.has_foreign_sessions
 
@@ -278,7 +313,9 @@ class Replica:
 
     def _receive(self, frame: Frame) -> None:
         if isinstance(frame, RaftFrame):
-            self.leadership.add_report(frame.sender, frame.clock_ms, frame.version, frame.check, frame.memory)
+            self.leadership.add_report(
+                frame.sender, frame.clock_ms, frame.version, frame.check, frame.memory, frame.declaration
+            )
             for message in frame.messages:
                 self.node.step(frame.sender, message)
         elif isinstance(frame, Propose):
@@ -359,6 +396,8 @@ class Replica:
                 if work.committed and self._commit_notifier.announce_large(work.committed):
                     self._handle(self.node.ready())
             self._apply_some()
+            if not self.is_readable and self.phase is _MEMBER:
+                self.is_readable = self._has_earlier_state()
             if self._apply_lag.is_starting and self.is_online:
                 self._apply_lag.caught_up(self.state.index)
             self._commit_notifier.turn()
@@ -412,7 +451,7 @@ class Replica:
     def _send_messages(self, messages: tuple[Outgoing, ...]) -> None:
         reports = self.runtime.wall_ms(), self.state.machine.version, self.state.newest_check()
         for to, own in by_receiver(messages).items():
-            self.transport.send(to, _RAFT, *reports, own, self.options.memory, now=True)
+            self.transport.send(to, _RAFT, *reports, own, self.options.memory, self.state.declaration_hash, now=True)
 
     # --- applying entries ---------------------------------------------------------------------------------------------
 
@@ -425,7 +464,8 @@ class Replica:
             self.wake()
         self.node.applied(self.state.index)
         self._reads.applied(self.state.index)
-        self.snapshots.take_if_due()
+        if self.is_readable or not self._log_end[1]:  # a later check in the log may show that the code has changed
+            self.snapshots.take_if_due()
 
     def _apply(self, entry: Entry) -> Iterator[None]:
         """Apply an entry. Yield between two requests if the time of the turn is over."""
@@ -486,7 +526,7 @@ class Replica:
         if self.node.has_ready() or len(self._reads):  # reads may have waited for the group to start
             self.wake()
         self.statistics.checks += applied.type == EntryType.CONSISTENCY_CHECK
-        if applied.type == EntryType.CHECK_RESULT and self.state.check_result is not None:
+        if applied.type == EntryType.CHECK_RESULT and self.state.check_result is not None and not self._accepts_changes:
             index, hash = self.state.check_result
             own = self.state.checks.get(index)
             self.statistics.checks_equal += own is not None and own == hash
@@ -530,6 +570,7 @@ class Replica:
             self.snapshots.tick()
             self.leadership.tick(now)
             if self.is_online:
+                self._accepts_changes = False
                 self.known_logs.tick(now)
         except Exception as error:
             self.fail(error)

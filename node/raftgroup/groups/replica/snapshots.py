@@ -27,7 +27,7 @@ from raftgroup.raft import (
 )
 from raftgroup.runtime import Runtime, Worker, run_forked, run_on
 from raftgroup.sessions.errors import Unavailable
-from raftgroup.state_machine import ByteStateMachine, SelfChecking
+from raftgroup.state_machine import ByteStateMachine
 from raftgroup.storage import SnapshotInfo, StorageError, Store
 
 HELD_SNAPSHOTS = 2
@@ -136,10 +136,14 @@ class Snapshots:
 
         Wait while an older snapshot is sent to another member. The new one would replace it on the disk, and a slow
         member would have to start again each time.
+
+        After an upgrade of the machine's declaration, a snapshot replaces the log before it. So no member applies the
+        earlier commands with the new code, not even one that is added later.
         """
         if self._sender.is_sending() and len(self._store.snapshots()) > 1:
             return
-        if self._schedule.is_due(self._owner.state.index, self._newest_index()):
+        state, newest = self._owner.state, self._newest_index()
+        if self._schedule.is_due(state.index, newest) or state.upgrade_index > newest:
             self.take()
 
     def take(self) -> asyncio.Task[Exception | None]:
@@ -150,6 +154,12 @@ class Snapshots:
         if self._taking is None:
             self._taking = self._runtime.spawn(self._take(), "take a snapshot")
         return self._taking
+
+    async def take_last(self) -> Exception | None:
+        """Write a snapshot of a state that no longer changes, after the one in progress. Return as ``take``."""
+        if self._taking is not None:
+            await asyncio.shield(self._taking)
+        return await asyncio.shield(self.take())
 
     async def _take(self) -> Exception | None:
         started = self._runtime.monotonic()
@@ -163,7 +173,7 @@ class Snapshots:
                 info = await self._write()
         except Exception as error:  # noqa: BLE001 - returned to the caller
             self.failed += 1
-            if not self._stopped and isinstance(machine := self._owner.state.machine, SelfChecking):
+            if not self._stopped and (machine := self._owner.state.self_checking) is not None:
                 machine.check_rules()  # if the state is the cause, all later snapshots would fail too
             return error
         finally:
@@ -211,6 +221,7 @@ class Snapshots:
     def _compact_log(self, info: SnapshotInfo) -> None:
         node, options = self._owner.node, self._owner.options
         tail = self._tail(info.index, options.tail_entries, options.tail_bytes)
+        tail = max(tail, min(self._owner.state.upgrade_index, info.index))
         if options.unarchived_bytes:
             archived = self._owner.state.archive.position.index - 1  # a restart drops the first entry of the log
             tail = min(

@@ -40,7 +40,7 @@ from raftgroup.groups.state.archive_state import (
 from raftgroup.groups.state.settings import Settings, changed, restored, shares
 from raftgroup.packing import PackedEvents, concatenated, in_chunks, shown, unpack
 from raftgroup.roles import READ_ONLY, Role
-from raftgroup.sessions.envelope import EntryType, Proposal, Request, UnknownFormat, decode_entry
+from raftgroup.sessions.envelope import EntryType, Proposal, Request, UnknownFormat, decode_entry, first_proposal
 from raftgroup.sessions.idempotency_keys import MAX_DIGEST_BYTES, MAX_KEY_BYTES, IdempotencyKeys
 from raftgroup.sessions.state import (
     EVENT_BYTES,
@@ -95,6 +95,9 @@ class ReplicatedState:
         self.now_ms = 0  # log time
         self.elapsed_ms = 0  # elapsed time
         self.machine_version = 1
+        self.self_checking = machine if isinstance(machine, SelfChecking) else None
+        self.declaration_hash = mix(self.self_checking.declaration) if self.self_checking else 0  # of this code
+        self.upgrade_index = 0  # of the entry that last replaced a declaration; not replicated
         self._use(Settings())
         self.sessions = Sessions()
         self.keys = IdempotencyKeys()
@@ -133,6 +136,24 @@ class ReplicatedState:
     def has_begun(self) -> bool:
         """Whether the initial commands of the state machine were applied, and log time has started."""
         return self.now_ms > 0
+
+    @property
+    def is_upgraded(self) -> bool:
+        """Whether the version and the declaration of this code are the active ones."""
+        own = self.self_checking
+        return self.machine_version >= self.machine.version and (not own or own.active_declaration == own.declaration)
+
+    def activation(self, version: int) -> bytes:
+        """Return the body of the entry that activates a version, together with the declaration of this code."""
+        packed: bytes = msgpack.packb([version, self.self_checking.declaration] if self.self_checking else version)
+        return packed
+
+    def check_activations(self, payloads: Iterable[bytes]) -> None:
+        """Raise IncompatibleMachine if one of these entries activates a declaration that this code can't run."""
+        if self.self_checking is not None:
+            for proposal in map(first_proposal, payloads):
+                if proposal is not None and proposal.requests[0].type is _SET_MACHINE_VERSION:
+                    self._check_known(_unpacked(proposal.requests[0].body))
 
     @property
     def last_change_index(self) -> int:
@@ -234,6 +255,8 @@ class ReplicatedState:
         self.is_within_entry = False
 
     def _check_known(self, version: Any) -> None:
+        if self.self_checking is not None and _has_declaration(version):
+            self.self_checking.check_declaration(version[1])
         if type(version) is int and version > self.machine.version:
             raise UnknownFormat(
                 f"version {version} of the state machine {self.machine.signature!r}; "
@@ -344,10 +367,7 @@ class ReplicatedState:
 
     def _consistency_check(self, request: Request) -> Result:
         self._skip_as_change()
-        machine = self.machine
-        self.checks[self._context.index] = (
-            machine.check_hash() if isinstance(machine, SelfChecking) else self.state_hash
-        )
+        self.checks[self._context.index] = self.self_checking.check_hash() if self.self_checking else self.state_hash
         while len(self.checks) > KEPT_CHECKS:
             del self.checks[next(iter(self.checks))]
         return self._result()
@@ -368,9 +388,7 @@ class ReplicatedState:
         fields = _unpacked(request.body)
         if type(fields) is not list or [*map(type, fields)] not in ([int, int], [int, type(None)]):
             return self._result(Outcome.MALFORMED)
-        index, hash = self.check_result = CheckResult(*fields)
-        if hash is not None and isinstance(self.machine, SelfChecking) and not self.machine.is_comparable(hash):
-            self.checks.pop(index, None)
+        self.check_result = CheckResult(*fields)
         return self._result()
 
     def _configure(self, request: Request) -> Result:
@@ -382,6 +400,11 @@ class ReplicatedState:
 
     def _set_machine_version(self, request: Request) -> Result:
         version = _unpacked(request.body)
+        if (machine := self.self_checking) is not None and _has_declaration(version):
+            version, declaration = version
+            if machine.active_declaration not in (b"", declaration):
+                self.upgrade_index = self._context.index
+            machine.activate(declaration)
         if type(version) is not int:
             return self._result(Outcome.MALFORMED)
         self.machine_version = max(self.machine_version, version)
@@ -531,7 +554,7 @@ class ReplicatedState:
             raise ValueError(
                 f"the snapshot is of the state machine {signature!r}, but this group runs {self.machine.signature!r}"
             )
-        if version > self.machine.version:
+        if version > self.machine.version and self.self_checking is None:  # which checks its declaration
             raise UnknownFormat(f"state machine version {version}; this node supports up to {self.machine.version}")
         self.index, self.now_ms, self.elapsed_ms, self.machine_version = index, now_ms, elapsed_ms, version
         self.last_event_index = index
@@ -559,6 +582,10 @@ def _machine_chunks(first: bytes | None, rest: Iterator[bytes]) -> Iterator[byte
         yield first[1:]
     for chunk in rest:
         yield chunk[1:]
+
+
+def _has_declaration(activation: Any) -> bool:
+    return type(activation) is list and [*map(type, activation)] == [int, bytes]
 
 
 def _unpacked(body: bytes) -> Any:

@@ -217,6 +217,17 @@ def test_a_version_needs_the_support_of_all_members_for_a_time(received, log_ms,
     assert version_of(received, log_ms) == version
 
 
+def test_a_declaration_needs_all_members_to_run_it_and_starts_the_time_again():
+    reports = MemberReports(1)
+    reports.add(2, 0, 10.0, 1, 0, None, 0, 7)
+    assert reports.all_run((1, 2), 7, 10.5)
+    assert not reports.all_run((1, 2), 8, 10.5)
+    assert not reports.all_run((1, 2, 3), 7, 10.5)
+    assert not reports.all_run((1, 2), 7, 12.0)  # the member may have stopped for a rollback
+    reports.add(2, 0, 12.0, 1, 500, None, 0, 8)
+    assert reports.common_version((1, 2), 1) == (1, 500)
+
+
 def test_a_group_of_one_needs_no_reports():
     assert version_of([], SOAK, members=(1,)) == 2
 

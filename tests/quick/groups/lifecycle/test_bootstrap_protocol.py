@@ -88,7 +88,7 @@ class Newcomer:
         self.bootstrap.on_frame(view.member.name, unpack_frame(pack_announcement(view)))
 
     def raft_frame(self, incarnation=SOME, receiver=C.id):
-        frame = pack_frame(FrameKind.RAFT, incarnation, A.id, receiver, 0, 1, None, [], 0)
+        frame = pack_frame(FrameKind.RAFT, incarnation, A.id, receiver, 0, 1, None, [], 0, 0)
         self.bootstrap.on_frame("a", unpack_frame(frame))
 
 

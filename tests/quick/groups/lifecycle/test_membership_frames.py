@@ -179,7 +179,7 @@ async def test_a_bootstrap_counts_only_connected_nodes_and_needs_no_log_verifica
 
 
 async def test_a_log_with_a_later_term_than_its_hard_state_is_rejected(scene, monkeypatch):
-    store = Mock()
+    store = Mock(close=lambda closed: closed())
     identity = Identity(*A, INCARNATION, encode_configuration(Configuration((A,))))
     store.take_recovered.return_value = Mock(
         identity=identity, snapshot=None, hard_state=(1, 0, 0), entries=[(1, 2, 0, b"")]

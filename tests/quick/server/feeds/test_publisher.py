@@ -413,6 +413,12 @@ def test_a_member_that_may_have_a_wrong_state_serves_no_feeds(node, phase):
         node.listen()
 
 
+def test_a_member_that_still_applies_its_log_does_not_call_a_pair_unknown(node):
+    node.group.replica.is_readable = False
+    with pytest.raises(Unavailable, match="not_online"):
+        node.listen(pair="NEW/USDC", start=(1, 1))
+
+
 def test_a_member_without_a_group_is_unavailable(node):
     node.group.replica = None
     with pytest.raises(Unavailable, match="not_online"):
