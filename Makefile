@@ -110,7 +110,7 @@ check: $(VENV)/dev.installed
 	$(BIN)/ruff format --check node operator tools examples tests hatch_build.py
 	$(BIN)/ruff check node operator tools examples tests hatch_build.py
 	$(BIN)/mypy
-	$(BIN)/mypy examples/*.py
+	$(BIN)/mypy examples/*.py examples/kubernetes/*.py
 
 ## Check the workflows and compose.yaml. This needs two programs of `make tools`.
 check-deployment:
