@@ -70,8 +70,14 @@ nav:
   - platform/observability.md
   - platform/runbooks.md
 - Library users:
+  - library/collections.md
   - library/machines.md
+  - library/upgrades.md
   - library/streams.md
+  - library/network.md
+  - library/operating.md
+  - library/recovery.md
+  - library/kubernetes.md
 - Reference:
   - reference/index.md
   - Rules:
@@ -83,6 +89,7 @@ nav:
     - Client: reference/python.md
     - Commands and events: reference/book.md
     - raftgroup: reference/raftgroup.md
+    - raftgroup.collections: reference/collections.md
   - Command line:
     - orderbook: reference/commands.md
     - kubectl orderbook: reference/kubectl.md
