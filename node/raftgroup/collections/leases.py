@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from raftgroup import Group
+from raftgroup import ApplyContext, Group
 
 MAX_LEASE_SECONDS = 365 * 86_400
 
@@ -35,6 +35,14 @@ def milliseconds(lease: float) -> int:
     if not 0 < lease <= MAX_LEASE_SECONDS:
         raise ValueError(f"a lease must be more than 0 and at most {MAX_LEASE_SECONDS} seconds, not {lease!r}")
     return math.ceil(lease * 1000)
+
+
+def next_number(last: int, context: ApplyContext) -> int:
+    """Return the next fencing token or job id. It is greater than ``last``, and at least the time in microseconds.
+
+    A recovery or a restore can lose the latest commands. A plain counter would then assign their numbers again.
+    """
+    return max(last + 1, context.now_ms * 1000)
 
 
 async def execute_when_available(

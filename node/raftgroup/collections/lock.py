@@ -9,7 +9,7 @@ from typing import Any
 from sortedcontainers import SortedList
 
 from raftgroup import ApplyContext, Group, GroupError, Network, OutcomeUnknown, StateMachine, Unavailable
-from raftgroup.collections.leases import AvailableAt, Busy, execute_when_available, milliseconds
+from raftgroup.collections.leases import AvailableAt, Busy, execute_when_available, milliseconds, next_number
 
 RENEWALS_PER_LEASE = 3
 
@@ -61,7 +61,7 @@ class LockMachine(StateMachine):
         if isinstance(command, Acquire):
             if token:
                 return Busy(now_ms, deadline_ms)
-            state.last_token += 1
+            state.last_token = next_number(state.last_token, context)
             self._lease(resource, state.last_token, now_ms + command.lease_ms)
             return Lease(resource, state.last_token)
         if not token or token != command.token:

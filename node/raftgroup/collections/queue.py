@@ -6,7 +6,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from sortedcontainers import SortedList
 
 from raftgroup import ApplyContext, Group, Network, StateMachine
-from raftgroup.collections.leases import AvailableAt, Busy, execute_when_available, milliseconds
+from raftgroup.collections.leases import AvailableAt, Busy, execute_when_available, milliseconds, next_number
 
 T = TypeVar("T")
 
@@ -74,8 +74,8 @@ class Jobs(Generic[T]):
             self.by_id[id].deadline_ms = None
             self.ready.add((-self.by_id[id].priority, id))
 
-    def enqueue(self, command: Enqueue[T]) -> int:
-        self.last_id += 1
+    def enqueue(self, command: Enqueue[T], context: ApplyContext) -> int:
+        self.last_id = next_number(self.last_id, context)
         self.by_id[self.last_id] = Stored(command.item, command.priority)
         self.ready.add((-command.priority, self.last_id))
         return self.last_id
@@ -125,7 +125,7 @@ def queue_machine(name: str, item_type: Any) -> StateMachine:
             self.state.expire(context.elapsed_ms)
             match command:
                 case Enqueue():
-                    return self.state.enqueue(command)
+                    return self.state.enqueue(command, context)
                 case Take():
                     return self.state.take(command, context.elapsed_ms)
                 case _:

@@ -106,7 +106,7 @@ async def test_a_waiting_worker_gets_a_job_that_is_added_released_or_abandoned(j
     with pytest.raises(TimeoutError, match=r"waited 0\.01 s for a job"):
         await mails.take(timeout=0.01)
     worker = await waiting(mails, mails.take(LONG))
-    assert await mails.put(Mail(["a"])) == 1
+    id = await mails.put(Mail(["a"]))
     job = await worker
     worker = await waiting(mails, mails.take(LONG))
     assert await mails.release(job)
@@ -117,7 +117,7 @@ async def test_a_waiting_worker_gets_a_job_that_is_added_released_or_abandoned(j
     await mails.put(Mail([]))
     await restart(mails)
     mails = await join(Queue, Mail)
-    assert (job, await mails.size(), await mails.acknowledge(job)) == (Job(1, Mail(["a"]), 3), (1, 1), True)
+    assert (job, await mails.size(), await mails.acknowledge(job)) == (Job(id, Mail(["a"]), 3), (1, 1), True)
 
 
 @pytest.mark.parametrize("lease", [0, -1, float("nan"), float("inf")])
@@ -142,7 +142,20 @@ async def test_a_lease_and_its_token_survive_a_restart(join):
     locks = await join(Lock)
     other = await waiting(locks, locks.acquire("a", 0.05))
     assert await locks.release(held)
-    assert [await other, await locks.acquire("a", timeout=SECONDS)] == [Lease("a", 2), Lease("a", 3)]
+    assert held.token < (await other).token < (await locks.acquire("a", timeout=SECONDS)).token
+
+
+@pytest.mark.parametrize("kind", [Lock, Queue])
+async def test_tokens_and_ids_of_lost_commands_are_not_assigned_again(tmp_path, kind):
+    async def next_number(name, **options):
+        async with Network(NETWORK, tmp_path / name) as network:
+            types = [str] if kind is Queue else []
+            collection = await kind.join(network, "test", *types, key="key", initial_size=1, **options)
+            await collection.group.when(SECONDS).online()
+            await collection.group.backup(tmp_path / f"{name}.backup")
+            return await collection.put("job") if kind is Queue else (await collection.acquire("a")).token
+
+    assert await next_number("old") < await next_number("new", restore=tmp_path / "old.backup")
 
 
 async def test_hold_releases_after_an_error_and_does_not_mistake_a_timeout_of_the_block(join):
@@ -150,7 +163,7 @@ async def test_hold_releases_after_an_error_and_does_not_mistake_a_timeout_of_th
     with pytest.raises(TimeoutError, match="of the block"):
         async with locks.hold("a", LONG):
             raise TimeoutError("of the block")
-    assert await locks.acquire("a", timeout=0) == Lease("a", 2)
+    assert (await locks.acquire("a", timeout=0)).resource == "a"
 
 
 class Answers:

@@ -48,8 +48,8 @@ class ResourceModel:
         if method == "acquire":
             if answer is None:
                 return None if state.safe_until is None else state
-            is_granted = may_be_free and answer in (UNKNOWN, state.token + 1)
-            return Holder(state.token + 1, invoked + self._lease) if is_granted else None
+            token = state.token + 1 if answer is UNKNOWN else answer  # the lowest possible one, which no call uses
+            return Holder(token, invoked + self._lease) if may_be_free and token > state.token else None
         if state.safe_until is None or arguments != [state.token]:
             return None if answer is True else state
         if answer is False:

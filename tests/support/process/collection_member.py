@@ -59,7 +59,7 @@ async def use_lock(lock):
     await recorded(["acquire", "resource"], acquire())
     if held is not None:
         await recorded(["renew", "resource", held.token], lock.renew(held, LEASE))
-        await asyncio.sleep(LEASE * 1.5 if held.token % 8 == 0 else PAUSE)
+        await asyncio.sleep(LEASE * 1.5 if held.token // 1000 % 8 == 0 else PAUSE)
         await recorded(["release", "resource", held.token], lock.release(held))
 
 
