@@ -25,16 +25,40 @@ def explain_group(member: GroupMember, peers: Peers) -> str:
 
 def _situation(member: GroupMember) -> str:
     if member.waits_for.startswith(WAITING_TO_BE_ADDED):
-        return f"{member.waits_for}; call change_members in that group, with its members and {member.setup.name!r}"
-    if member.waits_for or member.replica is None:
+        return (
+            f"{member.waits_for}, which needs a leader for that; the leader replaces a lost member of this name by "
+            f"itself; for a new member, call change_members in that group, with its members and {member.setup.name!r}"
+        )
+    if member.replica is None:
         return member.waits_for
     voters = {voter.name for voter in member.replica.node.configuration.voters}
-    missing = voters - {member.setup.name, *member.setup.channel.peers()}
-    if voters and 2 * len(missing) >= len(voters):
-        return f"the group needs a majority of {_listed(voters)}, but {_listed(missing)} can't be reached"
+    if problem := _why_no_majority(member, voters) or member.waits_for:
+        return problem
     if member.leader is None:
         return "this member knows no leader"
     return "" if member.is_online else f"this member is catching up with the leader, {member.leader}"
+
+
+def _why_no_majority(member: GroupMember, voters: set[str]) -> str:
+    unreachable = voters - {member.setup.name, *member.setup.channel.peers()}
+    emptied = voters & member.unassigned_nodes.keys()  # such a node has the name of a voter, but can't vote
+    if not voters or 2 * len(unreachable | emptied) < len(voters):
+        return ""
+    reasons = [f"{_listed(unreachable)} can't be reached"] if unreachable else []
+    if emptied:
+        reasons.append(f"{_listed(emptied)} started with empty directories")
+    advice = "; if their data is lost for good, call recover on a survivor" if 2 * len(emptied) >= len(voters) else ""
+    return f"the group needs a majority of {_listed(voters)}, but {' and '.join(reasons)}{advice}"
+
+
+def explain_rivals(member: GroupMember) -> str:
+    """Return which peers run a separate group with the same key, for example after two restores; empty if none do."""
+    if not member.other_incarnations:
+        return ""
+    return (
+        f"another group with this key runs at {_listed(member.other_incarnations)}; decide which group continues, and "
+        "give its incarnation to all members as ReplicaOptions.incarnation"
+    )
 
 
 def _connection_problems(peers: Peers, group: bytes) -> Iterator[str]:

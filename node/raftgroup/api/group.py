@@ -147,7 +147,8 @@ class Group(Generic[Command, Result]):
         result to all members as ``ReplicaOptions.incarnation``, so that old members can't form a second group.
 
         It first waits for ``wait`` seconds, in which the other survivors can connect. Raises RecoveryRefused if the
-        group has a leader by then, or if a connected member has a longer log; NotBootstrapped if this one has no data.
+        group has a leader by then, or if a connected member should recover instead: one with a longer log, or with the
+        same log and a name that comes first. Raises NotBootstrapped if this member has no data.
         """
         member = self._member
         with suppress(TimeoutError):
@@ -169,7 +170,7 @@ class Group(Generic[Command, Result]):
 
     def status(self) -> GroupStatus:
         """Return what this member knows of itself and of the group. It works without a leader, and after ``close``."""
-        return administration.status(self._member)
+        return administration.status(self._member)._replace(waits_for=self._member.explain())
 
     @property
     def members(self) -> tuple[MemberStatus, ...]:

@@ -71,6 +71,7 @@ def _metrics(member: GroupMember) -> Iterator[Metric]:
         ("applied_index", status.applied, "Last index applied to the state."),
         ("snapshot_index", status.snapshot_index, "Log index of the newest snapshot."),
         ("machine_version", status.version, "Version of the state machine that the group uses."),
+        ("upgraded", status.upgraded, "1 when the group has activated the code of this member."),
         ("disk_ok", status.disk == "ok", "1 unless the disk is full, read-only or stalled."),
     ):
         yield GaugeMetricFamily(f"raftgroup_{name}", meaning, value)
@@ -116,7 +117,7 @@ class ProbeServer:
         self._host, self._port = host, port
         application = web.Application()
         application.router.add_get("/livez", partial(self._probe, _why_not_alive))
-        application.router.add_get("/readyz", partial(self._probe, administration.why_not_ready))
+        application.router.add_get("/readyz", partial(self._probe, _why_not_ready))
         application.router.add_get("/metrics", self._scrape)
         self._server = HttpServer(self._members[0].setup.runtime, application)
 
@@ -144,3 +145,8 @@ class ProbeServer:
 
 def _why_not_alive(member: GroupMember) -> str:
     return "this member has stopped" if member.is_closed else administration.why_not_alive(member.setup.runtime, member)
+
+
+def _why_not_ready(member: GroupMember) -> str:
+    problem = administration.why_not_ready(member)
+    return problem and (member.explain() or problem)

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, Protocol, Self, TypeVar, overload
 
 from raftgroup.api.backups import BackupSource
 from raftgroup.api.declaration import ADVICE
-from raftgroup.api.diagnosis import explain_group, explain_streams, report
+from raftgroup.api.diagnosis import explain_group, explain_rivals, explain_streams, report
 from raftgroup.api.group import Group
 from raftgroup.api.typed_machine import StateMachine, TypedMachine
 from raftgroup.asyncio_runtime import AsyncioRuntime
@@ -166,7 +166,10 @@ class Network:
         return secret
 
     def _problems(self, peers: Peers) -> dict[str, str]:
-        problems = {f"{self._name} in {each.machine.signature!r}": each.explain() for each in self._members.values()}
+        problems = {
+            f"{self._name} in {each.machine.signature!r}": each.explain() or explain_rivals(each)
+            for each in self._members.values()
+        }
         return {**problems, f"the streams of {self._name}": explain_streams(peers, stream_channel_id(self._id))}
 
     async def __aexit__(self, *_: object) -> None:
@@ -275,7 +278,7 @@ class Network:
             on_failure=self._fail,
             tracer=self._tracer,
             source=None if restore is None else BackupSource(runtime, Path(restore), replicated),
-            stops_ancestors=True,
+            has_operator=False,
         )
         member = await self._open(setup)
         member.explain = partial(explain_group, member, peers)

@@ -73,7 +73,7 @@ class MemberStatus(NamedTuple):
     id: int
     role: str
     leads: bool
-    connected: bool  # to this member, or it is this member
+    connected: bool  # to this member, or it is this member; False for an empty node that has only its name
     match: int | None = None  # last index that it has on disk
     lag: int | None = None  # entries that it doesn't have on disk yet
     active: bool | None = None  # it answered within an election timeout
@@ -116,6 +116,7 @@ class GroupStatus(NamedTuple):
     configuration_index: int = 0
     configuration_committed: bool = False
     joint: bool = False
+    upgraded: bool = False  # the group has activated this member's code; see ``When.upgraded``
     members: tuple[MemberStatus, ...] = ()
 
 
@@ -157,7 +158,8 @@ def status(group: GroupMember) -> GroupStatus:
         configuration_index=node.configuration_index,
         configuration_committed=node.commit >= node.configuration_index,
         joint=bool(node.configuration.outgoing),
-        members=_members(node, {identity.name, *group.setup.channel.peers()}),
+        upgraded=group.is_readable and state.is_upgraded,
+        members=_members(node, {identity.name, *group.setup.channel.peers()} - group.unassigned_nodes.keys()),
     )
 
 

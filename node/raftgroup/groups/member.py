@@ -193,6 +193,9 @@ class GroupMember:
         longer = longer_logs(membership.log_ends, end)
         if longer:
             raise RecoveryRefused(f"the log of {', '.join(longer)} is longer than this one")
+        first = min([own.name, *(name for name, other in membership.log_ends.items() if other == end)])
+        if first != own.name and not self.setup.has_operator:  # both might be recovering now
+            raise RecoveryRefused(f"{first} has the same log, and its name comes first; recover there instead")
         new_id = self._runtime.random.randrange(1, MAX_MEMBER_ID)
         configuration = encode_configuration(Configuration((Member(identity.name, new_id),)))
         recovered = recovered_identity(identity, end, new_id, configuration)
@@ -313,6 +316,11 @@ class GroupMember:
     def unassigned_nodes(self) -> dict[str, Member]:
         """Connected nodes without a group, by name. They can be added."""
         return self._present_membership().unassigned_nodes
+
+    @property
+    def other_incarnations(self) -> set[str]:
+        """The names of the connected members that have the same key, but belong to another group."""
+        return self._present_membership().other_incarnations
 
     @property
     def is_closed(self) -> bool:

@@ -164,7 +164,7 @@ class NameOwnership:
         if known is None or known[0] != conflict:
             name, kept, refused = conflict
             fields = {"peer": name, "kept": str(kept), "refused": str(refused)}
-            _logger.warning("two processes have the name of one member; stop one of them", extra={"fields": fields})
+            _logger.warning("two processes have the name %s; stop one of them", name, extra={"fields": fields})
         while len(self._conflicts) >= _MAX_CONFLICTS:
             del self._conflicts[next(iter(self._conflicts))]
         self._conflicts[conflict.name] = conflict, self._runtime.monotonic()

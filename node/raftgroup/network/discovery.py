@@ -237,7 +237,7 @@ class Discovery:
             if previous is None or previous[:2] != result[:2]:
                 fields = {"address": address, "peer": result.name, "reason": str(result.reason)}
                 fields["detail"] = result.detail
-                _logger.info("a dial failed; further attempts are not logged", extra={"fields": fields})
+                _logger.info("a dial failed at %s; further attempts are not logged", address, extra={"fields": fields})
             if len(self._failures) >= _MAX_FAILURES:
                 self._failures.clear()
             self._failures[address] = result

@@ -224,7 +224,7 @@ class Peers:
         host = address.rpartition(":")[0]
         self.last_refusal = f"{host or address}: {detail}"
         level = logging.WARNING if self._is_new(host, detail) else logging.DEBUG
-        _logger.log(level, "refused a connection", extra={"fields": fields})
+        _logger.log(level, "refused a connection from %s", self.last_refusal, extra={"fields": fields})
 
     async def _accept(self, request: web.Request) -> web.StreamResponse:
         if self._options.server_tls is not None:
@@ -348,7 +348,8 @@ class Peers:
         self.counts.wrong_keys += 1
         fields = {"peer": link.name, "address": link.remote, "group": opening.group.hex()}
         if self._is_new(link.name, opening.group.hex()):
-            _logger.warning("wrong key; the peer gets no frames of this group or stream", extra={"fields": fields})
+            problem = "wrong key; %s gets no frames of this group or stream"
+            _logger.warning(problem, link.name, extra={"fields": fields})
         return False
 
     def admit(self, link: Link, last: bytes) -> tuple[Reason, str] | None:
@@ -386,7 +387,8 @@ class Peers:
                 link.connection.send_control(ControlKind.OPEN, *channel.opening(link))
         entries = [entry for entry in self.discovery.entries() if entry[0] != name]
         link.connection.send_control(ControlKind.ADDRESSES, entries)
-        _logger.info("connected to a peer", extra={"fields": {"peer": name, "address": link.remote}})
+        fields = {"peer": name, "address": link.remote}
+        _logger.info("%s is connected to %s", self.name, name, extra={"fields": fields})
         self._share_address(link)
         if self.names.owned:
             link.connection.send_control(ControlKind.SETTLED)
@@ -395,9 +397,8 @@ class Peers:
             self.discovery.retry_now()  # so that the other peers can refuse the name before this process owns it
             self.names.connected(to_all=False)
         if self._channels and link.openings and all(o.group not in self._channels for o in link.openings.values()):
-            fields = {"peer": name, "address": link.remote}
             self.counts.no_common_group += 1
-            _logger.warning("a peer shares no group with this node; check the group key", extra={"fields": fields})
+            _logger.warning("%s shares no group with this node; check the group key", name, extra={"fields": fields})
 
     def _open_channels(self) -> None:
         """Open the channels, now that this process owns its name."""
@@ -462,7 +463,7 @@ class Peers:
         else:
             level = logging.INFO if reason is Reason.LOST else logging.WARNING
         fields = {"peer": link.name, "address": link.remote, "reason": str(reason), "detail": detail}
-        _logger.log(level, "the connection to a peer ended", extra={"fields": fields})
+        _logger.log(level, "the connection to %s ended: %s", link.name or link.remote, reason, extra={"fields": fields})
 
     def _is_new(self, name: str, what: str) -> bool:
         if (name, what) in self._logged:

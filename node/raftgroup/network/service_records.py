@@ -97,7 +97,7 @@ async def watch(
             if str(error) != problem:
                 problem = str(error)
                 fields = {"service": lookup.service, "detail": problem}
-                _logger.warning("the DNS records of the service can't be read; retrying", extra={"fields": fields})
+                _logger.warning("the DNS lookup has failed, and is retried: %s", problem, extra={"fields": fields})
         else:
             problem = ""
             found(records)

@@ -126,9 +126,11 @@ def test_files_that_would_not_work_are_rejected_at_once(tmp_path):
 
 
 async def test_a_late_member_logs_once_how_it_is_added(start, caplog):
+    caplog.set_level("INFO", "raftgroup.network")
     await (await join(await start("first"), size=1)).when(SECONDS).online()
     late = await join(await start("late"), size=3)
     advice = "call change_members in that group, with its members and 'late'"
+    await logged(caplog, "late is connected to first")
     await logged(caplog, advice)
     with pytest.raises(TimeoutError, match=advice):
         await late.when(0.1).online()

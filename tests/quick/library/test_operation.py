@@ -209,7 +209,8 @@ async def test_probes_and_metrics_follow_a_member_from_its_start_to_its_end(site
                 return response.status, await response.text()
 
         status, reason = await get("/readyz")
-        assert status == 503 and "waiting for exactly 2 members" in reason
+        assert status == 503 and "waiting for exactly 2 members" in reason and "no peer is connected" in reason
+        assert not site["a"].status().upgraded
         assert await get("/livez") == (200, "ok\n")
         assert 'raftgroup_online{group="words"} 0.0' in (await get("/metrics"))[1]
         await site.start("b", initial_size=2)
@@ -217,6 +218,7 @@ async def test_probes_and_metrics_follow_a_member_from_its_start_to_its_end(site
         assert await get("/readyz") == (200, "ok\n")
         _, metrics = await get("/metrics")
         assert 'raftgroup_connected{group="words",member="b",role="voter"} 1.0' in metrics and "python_info" in metrics
+        assert 'raftgroup_upgraded{group="words"} 1.0' in metrics
         await site["a"].close()
         assert [(await get(path))[0] for path in ("/livez", "/readyz", "/metrics")] == [503, 503, 200]
 
@@ -251,6 +253,30 @@ async def test_a_survivor_recovers_the_group_after_two_directories_were_lost(thr
     await three.online("b")
     assert await three["b"].execute("y") == "xy"
     assert three["b"].status().incarnation == incarnation
+
+
+async def test_a_lost_majority_is_named_as_such_although_empty_members_have_its_names(three):
+    await three.stop("bc", lose_data=True)
+    await three.stop("a")
+    await three.start("abc")
+    await until(lambda: "b, c started with empty directories" in three["a"].status().waits_for)
+    assert "call recover" in three["a"].status().waits_for
+    assert [member.connected for member in three["a"].members] == [True, False, False]
+    await until(lambda: "needs a leader" in three["b"].status().waits_for)
+
+
+async def test_of_survivors_that_recover_at_the_same_time_only_one_continues(site):
+    await site.start("abcde", initial_size=5)
+    await site.online("abcde")
+    await site["a"].execute("x")
+    await until(lambda: site["a"].status().last_index == site["b"].status().last_index)
+    await site.stop("abcde")
+    await site.start("ab")
+    await until(lambda: all(member.connected for name in "ab" for member in site[name].members[:2]))
+    outcomes = await asyncio.gather(*(site[name].recover(wait=0) for name in "ab"), return_exceptions=True)
+    assert [type(outcome) for outcome in outcomes].count(bytes) == 1
+    winner = "a" if type(outcomes[0]) is bytes else "b"
+    assert await site[winner].execute("y") == "xy"
 
 
 async def test_a_group_that_elects_a_leader_is_not_recovered(three):
@@ -329,6 +355,16 @@ async def test_a_new_group_starts_from_the_newest_backup_and_only_once(three, tm
     assert (await three["e"].query()).value == "xyz"
 
 
+async def test_two_groups_with_one_key_warn_of_each_other(site, caplog, monkeypatch):
+    monkeypatch.setattr("raftgroup.api.diagnosis.REPORT_SECONDS", 0.02)
+    for name in "ab":
+        await site.start(name, initial_size=1)
+        await site.online(name)
+        await site.stop(name)
+    await site.start("ab")
+    await until(lambda: "a in 'words': another group with this key runs at b" in caplog.text)
+
+
 async def test_a_backup_that_can_not_be_used_is_rejected_and_starts_no_group(alone, site, tmp_path):
     good, cut = tmp_path / "good", tmp_path / "cut"
     await alone.execute("x")
@@ -362,6 +398,7 @@ async def test_newer_code_restores_a_backup_and_older_code_refuses_to(alone, tmp
         options = QUICK._replace(upgrade_delay=0)
         group = await network.join(newer, key="new", initial_size=1, options=options, restore=path)
         await group.when(SECONDS).upgraded()
+        assert group.status().upgraded
         assert await group.execute("y") == "xy"
         await group.backup(path)
         with pytest.raises(IncompatibleMachine, match="version"):

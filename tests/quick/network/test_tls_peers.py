@@ -34,7 +34,7 @@ async def expect_connected(one: Member, other: Member) -> None:
 async def refused(member: Member, count: int, caplog: pytest.LogCaptureFixture, detail: str) -> None:
     await until(lambda: member.peers.counts.failed_accepts >= count, "the listener counts it")
     assert member.ended("tls") >= count
-    logged = [record.fields for record in caplog.records if record.msg == "refused a connection"]  # type: ignore[attr-defined]
+    logged = [record.fields for record in caplog.records if record.msg.startswith("refused a")]  # type: ignore[attr-defined]
     assert any(detail in fields["detail"] and fields["address"].startswith("127.0.0.1") for fields in logged), logged
 
 

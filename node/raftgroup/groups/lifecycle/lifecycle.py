@@ -74,7 +74,7 @@ class GroupSetup(NamedTuple):
     on_failure: Callable[[BaseException], None]
     tracer: Tracer | None = None
     source: Source | None = None  # of the first state; not used by a node that knows the incarnation of its group
-    stops_ancestors: bool = False  # connected members of the incarnations that this one has replaced then stop
+    has_operator: bool = True  # it chooses the survivor of a recovery, and configures the incarnation; see ``recovery``
 
 
 class Membership:
@@ -85,6 +85,7 @@ class Membership:
         self.store = store
         self.replica: Replica | None = None
         self.unassigned_nodes: dict[str, Member] = {}  # connected nodes without a group
+        self.other_incarnations: set[str] = set()  # connected members of another group with the same key
         self.frames_refused = 0
         self.log_ends: dict[str, tuple[int, int]] = {}  # name -> last term and index of a member's log, if asked for
         self.on_entered: Callable[[Replica], None] = lambda replica: None
@@ -142,7 +143,7 @@ class Membership:
         membership = cls(setup, store, worker, identity)
         membership.on_entered, membership.on_obsolete = on_entered, on_obsolete
         membership._restarted = recovered.identity is not None
-        if setup.stops_ancestors:
+        if not setup.has_operator:
             membership._ancestors = await run_on(worker, lambda: ancestors(setup.filesystem, setup.directory))
         if await membership._is_superseded():
             membership.superseded_by = setup.options.incarnation
@@ -420,6 +421,7 @@ class Membership:
 
     def _on_announce(self, peer: str, fields: list[Any]) -> None:
         view, replica = view_from_wire(fields), self.replica
+        self.other_incarnations.discard(peer)
         if not view.incarnation:
             self.unassigned_nodes[peer] = view.member
             self._setup.channel.send(peer, pack_announcement(self._own_view()))
@@ -433,6 +435,8 @@ class Membership:
         same_group = replica if view.incarnation == self.identity.incarnation else None
         if same_group is not None:
             self._check_own_log(same_group, peer, view)
+        elif replica is not None:
+            self.other_incarnations.add(peer)
         if not view.sees:
             known_log = same_group.known_logs.of(view.member) if same_group is not None else None
             self._setup.channel.send(peer, pack_announcement(self._view_for(peer)._replace(known_log=known_log)))
@@ -476,7 +480,7 @@ class Membership:
         view = View(member, self._setup.options.initial_size, self.identity.incarnation, first, (member,))
         replica = self.replica
         origin = replica.state.archive.origin if replica else None
-        if self._setup.stops_ancestors:
+        if not self._setup.has_operator:
             earlier = (*self._ancestors, origin.incarnation) if origin else self._ancestors
             # A recovery that was interrupted leaves the present incarnation among the ancestors.
             view = view._replace(ancestors=tuple(each for each in earlier if each != view.incarnation))
@@ -492,6 +496,7 @@ class Membership:
             self._announce(peer)
 
     def _on_disconnected(self, peer: str) -> None:
+        self.other_incarnations.discard(peer)
         self.unassigned_nodes.pop(peer, None)
         if self.replica is not None:
             self.replica.peer_lost(peer)

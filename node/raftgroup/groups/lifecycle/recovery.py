@@ -17,9 +17,11 @@ directories don't take part, and are moved aside when a member of the new incarn
 directory stores its earlier incarnations. So it can also be opened with the old incarnation, as long as the new one
 isn't configured.
 
-Without an operator, the new incarnation may be forgotten in a configuration. With ``GroupSetup.stops_ancestors``, the
-survivor therefore announces its earlier incarnations, and a member of one of them stops (``Superseded``). It keeps its
-directory, because the recovery may have been a mistake.
+A group without an operator (``GroupSetup.has_operator``) has two further rules, because people carry out these steps.
+
+- The new incarnation may be forgotten in a configuration. So the survivor announces its earlier incarnations, and a
+  member of one of them stops (``Superseded``). It keeps its directory, because the recovery may have been a mistake.
+- Two survivors may be asked at the same time. So among equal logs, only the member with the first name may recover.
 """
 
 from __future__ import annotations
