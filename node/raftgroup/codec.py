@@ -23,6 +23,7 @@ msgspec's own decoder is not used, because it needs tags for a union of classes,
 from __future__ import annotations
 
 import dataclasses
+import operator
 import typing
 from collections import deque
 from collections.abc import Callable, Iterable
@@ -31,6 +32,7 @@ from datetime import date, datetime, time, timedelta, timezone  # noqa: TID251 -
 from decimal import Decimal
 from enum import Enum, Flag
 from functools import cached_property, partial
+from itertools import combinations
 from reprlib import repr as shown
 from types import NoneType, UnionType
 from typing import Annotated, Any, Generic, Literal, NamedTuple, TypeVar, Union, get_args, get_origin, get_type_hints
@@ -62,10 +64,15 @@ class Codec(Generic[T]):
     With ``tagged``, the encoding names the value's class even if the annotation isn't a union, so that it can become
     one later. Raises TypeError if the annotation is not supported.
 
-    ``schema`` has a phrase for each part of the annotation, such as "the field Job.priority". ``active`` is the schema
-    of an earlier annotation, whose readers must still decode the bytes. Added fields are then omitted while they have
-    their defaults, so a value has the same bytes under both annotations. A ``strict`` codec rejects a value that uses
-    any other addition. Raises TypeError if this annotation can't decode all values of the earlier one.
+    The other arguments serve rolling upgrades. Suppose that the class Job gets the field ``priority: int = 0``, while
+    some members still run the old code. The new code then passes the old codec's ``schema`` as ``active``. It now
+    encodes ``Job("a")`` without the new field, as the old code does, and raises NotActive for ``Job("a", priority=1)``.
+    If ``strict`` is False, it encodes that value too. Raises TypeError if the annotation lacks a part of ``active``.
+
+    Attributes:
+        schema: a phrase for each part of the annotation, such as "the field Job.priority".
+        constants: the values that the bytes refer to but don't contain: defaults, and the values of enum members.
+        classes: the records and enums within the annotation.
     """
 
     def __init__(
@@ -81,7 +88,7 @@ class Codec(Generic[T]):
         builder = _Builder(active, strict)
         self._form = builder.union([annotation], name, tagged) if tagged else builder.form(annotation, name)
         self.schema = frozenset(builder.schema)
-        self.records = [form.cls for form in builder.records.values()]
+        self.constants, self.classes = builder.constants, builder.classes
         if missing := sorted((active or self.schema) - self.schema):
             raise TypeError(f"this code lacks {', '.join(missing[:5])}, which the group has activated")
 
@@ -142,8 +149,10 @@ class _Builder:
     """Creates the forms of annotations. ``where`` names the annotation in errors and in the schema."""
 
     def __init__(self, active: frozenset[str] | None, strict: bool) -> None:
-        self.records: dict[Any, _Form] = {}  # a record may contain itself
         self.schema: set[str] = set()
+        self.constants: dict[str, Any] = {}
+        self.classes: set[type] = set()
+        self._records: dict[Any, _Form] = {}  # a record may contain itself
         self._active = active
         self._strict = strict
 
@@ -194,17 +203,22 @@ class _Builder:
             if issubclass(cls, Enum):
                 return self._enum(cls)
             if fields_of(cls) is not None:
-                return self.records.get(annotation) or self._record(annotation, cls)
+                return self._record(annotation, cls, where)
         raise TypeError(f"{where}: the annotation {_name(annotation)} is not supported; use {_SUPPORTED}")
 
     def _enum(self, cls: type[Enum]) -> _Form:
-        form = _flag(cls) if issubclass(cls, Flag) else _enum(cls)
+        self.classes.add(cls)
+        form, bits = _flag(cls) if issubclass(cls, Flag) else _enum(cls), 0
         for name, member in cls.__members__.items():
-            if not isinstance(member, Flag):
-                if name == member._name_:  # an alias is never encoded
-                    form = self._guarded(form, f"the member {cls.__name__}.{name}", partial(_is_same, member))
-            elif member.value.bit_count() == 1:
-                form = self._guarded(form, f"the flag {member.value} of {cls.__name__}", member.__and__)
+            if isinstance(member, Flag):
+                bits |= max(member.value, 0)
+                if member.value.bit_count() == 1:  # a combination such as ALL grows with each new flag
+                    self.constants[f"the value of {cls.__name__}.{name}"] = member.value
+            elif name == member._name_:  # an alias is never encoded
+                self.constants[f"the value of {cls.__name__}.{name}"] = member.value
+                form = self._guarded(form, f"the member {cls.__name__}.{name}", partial(operator.is_, member))
+        for bit in (1 << position for position in range(bits.bit_length()) if bits >> position & 1):
+            form = self._guarded(form, f"the flag {bit} of {cls.__name__}", partial(_has_bit, bit))
         return form
 
     def union(self, annotations: Iterable[Any], where: str, tagged: bool = False) -> _Form:
@@ -216,7 +230,7 @@ class _Builder:
                 values = [value for value in literals if type(value) is cls]
                 form = _one_of(self._of_class(cls, where), values)
                 for value in values:
-                    form = self._guarded(form, f"{value!r} in {where}", partial(_is_same, value))
+                    form = self._guarded(form, f"{value!r} in {where}", partial(operator.eq, value))
                 forms.append(form)
         names = [form.cls.__name__ for form in forms]
         if repeated := [name for name in names if names.count(name) > 1]:
@@ -227,28 +241,65 @@ class _Builder:
             raise TypeError(f"{where} had one class, and can't become a union of several; add a new field")
         return _union(forms, tagged)
 
-    def _record(self, annotation: Any, cls: Any) -> _Form:
+    def _record(self, annotation: Any, cls: Any, where: str) -> _Form:
+        """A generic class gets a name for each use, because ``Box[int]`` and ``Box[str]`` can change separately."""
+        parameters = getattr(cls, "__parameters__", ())
+        key = (annotation, where.partition("<")[0]) if parameters else annotation
+        if key in self._records:
+            return self._records[key]
         if issubclass(cls, msgspec.Struct) and hasattr(cls, "__post_init__"):
             raise TypeError(f"{_name(cls)} has __post_init__, which decoding would run again; make it a dataclass")
-        hints, defaults = annotations_of(cls), _defaults(cls)
+        self.classes.add(cls)
+        owner = f"{where}<{cls.__name__}>" if parameters else cls.__name__
+        hints, defaults, names = annotations_of(cls), _defaults(cls), fields_of(cls) or ()
         fields: dict[str, _Form] = {}
-        omitted: dict[str, Any] = {}
-        form = self.records[annotation] = _record(cls, fields, omitted)
-        variables = dict(zip(getattr(cls, "__parameters__", ()), get_args(annotation), strict=False))
-        is_new_class = self._is_added(f"the class {cls.__name__}")
-        for name in sorted(fields_of(cls) or ()):
-            where = f"{cls.__name__}.{name}"
-            fields[name] = self.form(_substituted(hints.get(name, Any), variables), where)
-            if self._is_added(f"the field {where}") and not is_new_class:
-                if name not in defaults or not _is_constant(defaults[name]):
-                    raise TypeError(
-                        f"the new field {where} needs a default that is the same in every process: a constant, or a "
-                        "default_factory that is a class, such as list"
-                    )
-                omitted[name] = defaults[name]()
+        is_omitted: dict[str, Convert] = {}
+        form = self._records[key] = _record(cls, fields, is_omitted)
+        variables = dict(zip(parameters, get_args(annotation), strict=False))
+        is_new_class = self._is_added(f"the class {owner}")
+        for name in sorted(names):
+            field, hint = f"{owner}.{name}", _substituted(hints.get(name, Any), variables)
+            fields[name] = self.form(hint, field)
+            if _is_constant(defaults.get(name)):
+                self.constants[f"the default of {field}"] = defaults[name]()
+            if self._is_added(f"the field {field}") and not is_new_class:
+                is_omitted[name] = _test_for_default(hint, defaults.get(name), field)
                 if self._strict:
-                    fields[name] = fields[name]._replace(dump=partial(_reject, f"the field {where}"))
+                    fields[name] = fields[name]._replace(dump=partial(_reject, f"the field {field}"))
+        if _sorts_by_fields(cls):
+            self.schema.update(f"the order of {owner}.{a} before {owner}.{b}" for a, b in combinations(names, 2))
+        if parameters:
+            del self._records[key]
         return form
+
+
+def _test_for_default(annotation: Any, factory: Any, field: str) -> Convert:
+    """Return a function that tells whether a new field has its default. Raises TypeError for an unsuitable default.
+
+    The function compares encodings. ``==`` would also accept ``Decimal("0.00")`` for ``Decimal(0)``.
+    """
+    if not _is_constant(factory):
+        raise TypeError(
+            f"the new field {field} needs a default that is the same in every process: a constant, or a "
+            "default_factory that is a class, such as list"
+        )
+    dump, default = _Builder(None, strict=False).form(annotation, field).dump, factory()
+    try:
+        encoded = msgpack.packb(dump(default))
+    except _Mismatch as error:
+        raise TypeError(f"the default of the new field {field}{error.path}: {error}") from None
+    return lambda value: value is default or msgpack.packb(dump(value)) == encoded
+
+
+def _sorts_by_fields(cls: Any) -> bool:
+    """Return whether ``<`` compares the fields of a record in the order of their declaration."""
+    if issubclass(cls, tuple):
+        return True
+    return bool((cls.__struct_config__ if issubclass(cls, msgspec.Struct) else cls.__dataclass_params__).order)
+
+
+def _has_bit(bit: int, flag: Flag) -> bool:
+    return bool(flag.value & bit)
 
 
 def _defaults(cls: Any) -> dict[str, Callable[[], Any]]:
@@ -274,14 +325,6 @@ def _is_constant(factory: Any) -> bool:
         defaults = _defaults(cls)
         return not hasattr(cls, "__post_init__") and all(_is_constant(defaults.get(name)) for name in names)
     return cls in (*_PLAIN, *_COLLECTIONS, int, float, Decimal, timedelta, tuple, dict, SortedDict)
-
-
-def _is_same(one: Any, other: Any) -> bool:
-    if one is other or type(one) is not type(other):
-        return one is other
-    if (names := fields_of(type(one))) is not None:
-        return all(_is_same(getattr(one, name), getattr(other, name)) for name in names)
-    return bool(one == other)
 
 
 def _resolved(annotation: Any) -> Any:
@@ -464,8 +507,8 @@ def _tuple(cls: type, elements: list[_Form]) -> _Form:
     return _Form(cls, lambda value: convert(dumps, check(value)), lambda value: cls(convert(loads, _check_list(value))))
 
 
-def _record(cls: Any, fields: dict[str, _Form], omitted: dict[str, Any]) -> _Form:
-    """Return the form of a record. The fields in ``omitted`` are not written while they have the value given there."""
+def _record(cls: Any, fields: dict[str, _Form], is_omitted: dict[str, Convert]) -> _Form:
+    """Return the form of a record. A field is not written if its function in ``is_omitted`` accepts its value."""
     check, defaults = _checking(cls), _defaults(cls)
     cached = (name for name in dir(cls) if isinstance(getattr(cls, name, None), cached_property))
     known = {*(fields_of(cls) or ()), *cached, "__orig_class__"}
@@ -477,7 +520,7 @@ def _record(cls: Any, fields: dict[str, _Form], omitted: dict[str, Any]) -> _For
         return {
             name: _at(f".{name}", form.dump, getattr(value, name))
             for name, form in fields.items()
-            if name not in omitted or not _is_same(omitted[name], getattr(value, name))
+            if name not in is_omitted or not _at(f".{name}", is_omitted[name], getattr(value, name))
         }
 
     def load(values: Any) -> Any:

@@ -167,10 +167,11 @@ class ByteStateMachine(Protocol):
 
 @runtime_checkable
 class SelfChecking(Protocol):
-    """A machine whose classes may change with its code, so that it must check the code against the group's data.
+    """A machine that checks its code against the group's data, because its classes can change between releases.
 
-    ``declaration`` describes this code. The leader activates it together with the version, when all members have
-    reported the same one. The machine keeps the active declaration in its snapshots.
+    ``declaration`` describes this code. When all members have reported the same declaration for a while, the leader
+    appends it to the log, together with the version. That entry makes it the active declaration on every member. The
+    machine keeps the active declaration in its snapshots.
     """
 
     declaration: bytes
@@ -185,7 +186,7 @@ class SelfChecking(Protocol):
         ...
 
     def check_hash(self) -> int:
-        """Return the hash that a consistency check compares, 0 .. 2^62-1. Changed classes give the same hash."""
+        """Return the hash that a consistency check compares, 0 .. 2^62-1. Old and new code give the same hash."""
         ...
 
     def check_rules(self) -> None:

@@ -13,13 +13,22 @@ from copy import copy, deepcopy
 from functools import cached_property, wraps
 from hashlib import blake2b
 from io import BytesIO
+from itertools import pairwise
 from typing import Any, NamedTuple, ParamSpec, Self, TypeVar
 
 import msgpack
 import msgspec
 from sortedcontainers import SortedList
 
-from raftgroup.api.declaration import ADVICE, Declaration, changed_attributes, decode_declaration, describe_attributes
+from raftgroup.api.declaration import (
+    ADVICE,
+    Declaration,
+    changed_values,
+    check_not_older,
+    decode_declaration,
+    describe_attributes,
+    describe_values,
+)
 from raftgroup.codec import Codec, NotActive, annotations_of, fields_of
 from raftgroup.sessions.errors import CommandFailed, IncompatibleMachine, UpgradePending
 from raftgroup.sessions.state import EVENT_BYTES
@@ -58,9 +67,11 @@ class StateMachine:
 
     Attributes:
         signature: identifies the kind of machine. It is a part of the group's identity, so never change it.
-        version: the highest version of the rules that this code supports; see ``context.machine_version``.
-        compare_state: whether the members compare a hash of the state every ``ReplicaOptions.check_every`` entries.
-            That encodes the whole state on the event loop. Turn it off above about 100,000 values.
+        version: raise it when a command that the old code could send gets another result, or leaves another state.
+            Use the new rule only if ``context.machine_version`` has reached the new number.
+        compare_state: whether the members compare a hash of the state, within about ten seconds of a command and
+            every ``ReplicaOptions.check_every`` entries. That encodes the whole state on the event loop. Turn it off
+            above about 100,000 values.
     """
 
     signature: str
@@ -108,13 +119,14 @@ class _Codecs(NamedTuple):
 class TypedMachine(ByteStateMachine):
     """Runs a copy of a ``StateMachine``. Raises TypeError for a mistake in its declarations.
 
-    A body is an array of encoded commands. A command has the event (raised, offset, message, traceback), or the events
-    (returned, offset, part of the encoded result). The parts are small, because the limits for kept results count
-    ``EVENT_BYTES`` for each event. Commands and results exist as bytes in between, so callers share no objects with the
-    state.
+    Commands and results are encoded even on the member that sends them, so a caller shares no object with the state.
+    The body of a batch is an array of encoded commands. A command that fails has one event: (raised, offset, message,
+    traceback). Otherwise its result is split into the events (returned, offset, part). The parts are small, because the
+    limits for kept results count ``EVENT_BYTES`` for each event.
 
-    It is ``SelfChecking``. Commands, snapshots and hashes are encoded as the active declaration describes them, so they
-    are the same for old and new code. With ``accept_changes``, a difference from that declaration is only logged.
+    During a rolling upgrade, old and new code must produce the same bytes. So commands, snapshots and hashes follow the
+    ``Declaration`` that the group has activated, which may be older than that of this code (see ``SelfChecking``). If
+    this code does not match the active declaration, the member stops, or only logs a warning with ``accept_changes``.
     """
 
     @_isolated
@@ -130,12 +142,18 @@ class TypedMachine(ByteStateMachine):
             self._initial = codecs.state.encode(machine.state)
         except TypeError as error:
             raise TypeError(f"{self._name}: {error}") from None
-        _check_uncached(codecs.state.records)
+        _check_names({cls for codec in codecs for cls in codec.classes})
+        _check_state_classes(codecs.state.classes)
         _check_unshared(machine.state, self._name)
         self._original = deepcopy(machine)
-        schemas = {name: sorted(codec.schema) for name, codec in codecs._asdict().items()}
-        attributes = describe_attributes(machine)
-        self._own = Declaration(self.version, bool(machine.compare_state), attributes, _hash(self._initial), schemas)
+        self._own = Declaration(
+            version=self.version,
+            compare_state=bool(machine.compare_state),
+            attributes=describe_attributes(machine),
+            initial_state=_hash(self._initial),
+            schemas={name: sorted(codec.schema) for name, codec in codecs._asdict().items()},
+            constants=describe_values(codecs.command.constants | codecs.result.constants | codecs.state.constants),
+        )
         self.declaration = self._own.encoded()
         self._reset()
 
@@ -153,7 +171,7 @@ class TypedMachine(ByteStateMachine):
         return fresh
 
     def _codecs_for(self, schemas: dict[str, list[str]]) -> _Codecs:
-        """Return the codecs for the schemas of a declaration. Only the sender of a command decodes its result."""
+        """Return the codecs for a declaration. A result may use additions, because only its sender decodes it."""
         command, result, state = self._annotations
         active = {name: frozenset(schema) for name, schema in schemas.items()}.get
         return _Codecs(
@@ -165,12 +183,8 @@ class TypedMachine(ByteStateMachine):
     @_isolated
     def _compared_with(self, recorded: Declaration) -> tuple[_Codecs, str]:
         """Return the codecs for a declaration, and the differences from it. Raises IncompatibleMachine."""
-        if recorded.version > self.version:
-            raise IncompatibleMachine(
-                f"the group has activated version {recorded.version} of {self.signature!r}, but this code has version "
-                f"{self.version}; start the newer code, because an active version can't be rolled back"
-            )
-        codecs, differences = self._own_codecs, list(changed_attributes(self._own, recorded))
+        check_not_older(self._own, recorded, self.signature)
+        codecs, differences = self._own_codecs, list(changed_values(self._own, recorded))
         try:
             codecs = self._codecs_for(recorded.schemas)
             if _hash(codecs.state.encode(codecs.state.decode(self._initial))) != recorded.initial_state:
@@ -188,7 +202,7 @@ class TypedMachine(ByteStateMachine):
         self._compared_with(decode_declaration(declaration))
 
     def activate(self, declaration: bytes) -> None:
-        self.check_rules()  # afterwards, it would not show that a new field was set too early
+        self.check_rules()  # only the old declaration shows that a new field was set too early
         self._use(declaration)
 
     def _use(self, declaration: bytes) -> None:
@@ -243,7 +257,12 @@ class TypedMachine(ByteStateMachine):
     def result(self, events: Sequence[tuple[tuple[int, int], RawEvent]]) -> Any:
         _sequence, (outcome, _offset, *fields) = events[0]
         if outcome == _RETURNED:
-            return self._codecs.result.decode(b"".join(part for _, (_, _, part) in events))
+            try:
+                return self._codecs.result.decode(b"".join(part for _, (_, _, part) in events))
+            except ValueError as problem:  # newer code has computed it, and it came with a snapshot
+                raise CommandFailed(
+                    f"{self._name}.apply executed the command, but this code can't decode its {problem}"
+                ) from None
         message, trace = fields
         error = CommandFailed(message)
         if trace:
@@ -258,6 +277,7 @@ class TypedMachine(ByteStateMachine):
         return _hash(self._encoded_state()) if self._active.compare_state else 0
 
     def snapshot(self) -> Iterator[bytes]:
+        _check_unshared(self._machine.state, self._name)
         return _parts(msgpack.packb(self.active_declaration) + self._encoded_state(), CHUNK_BYTES)
 
     def restore(self, chunks: Iterable[bytes]) -> Iterator[None]:
@@ -373,9 +393,25 @@ def _check_command(value: Any, depth: int = 0) -> None:
         _check_command(each, depth + 1)
 
 
-def _check_uncached(records: Iterable[type]) -> None:
-    """Raise TypeError for a cached property. A snapshot drops its value, which may be outdated on other members."""
-    for cls in records:
+def _check_names(classes: Iterable[type]) -> None:
+    """Raise TypeError if two classes have the same name. A declaration would not show a change of only one of them."""
+    names = sorted(cls.__name__ for cls in classes if not getattr(cls, "__parameters__", ()))
+    for name, following in pairwise(names):
+        if name == following:
+            raise TypeError(
+                f"two different classes are named {name}, but the group records classes by name; rename one"
+            )
+
+
+def _check_state_classes(classes: Iterable[type]) -> None:
+    """Raise TypeError for a class that keeps values outside of its fields, where a snapshot does not contain them."""
+    for cls in classes:
+        for name, default in getattr(cls, "_field_defaults", {}).items():
+            if _is_mutable(default):
+                raise TypeError(
+                    f"{cls.__qualname__}.{name} has a mutable default, which all instances share; use a dataclass "
+                    "with a default_factory"
+                )
         for name in dir(cls):
             if isinstance(getattr(cls, name, None), cached_property):
                 raise TypeError(
@@ -389,7 +425,7 @@ def _check_unshared(state: Any, name: str) -> None:
     waiting = [state]
     while waiting:
         value = waiting.pop()
-        if isinstance(value, _MUTABLE) or (fields_of(type(value)) is not None and not _is_frozen(value)):
+        if _is_mutable(value):
             if id(value) in seen:
                 raise TypeError(
                     f"{name}.state contains the same {type(value).__qualname__} object twice, but a snapshot restores "
@@ -399,9 +435,9 @@ def _check_unshared(state: Any, name: str) -> None:
         waiting.extend(_values_in(value))  # += would call SortedList.__radd__
 
 
-def _is_frozen(record: Any) -> bool:
-    """Return whether a copy of a record behaves like the record. Without ``eq``, it is not equal to it."""
-    if isinstance(record, tuple):
-        return True
-    options = record.__struct_config__ if isinstance(record, msgspec.Struct) else record.__dataclass_params__
-    return bool(options.frozen and options.eq)
+def _is_mutable(value: Any) -> bool:
+    """Return whether a value can behave differently from its copy. That includes a frozen record without ``eq``."""
+    if isinstance(value, tuple) or fields_of(type(value)) is None:
+        return isinstance(value, _MUTABLE)
+    options = value.__struct_config__ if isinstance(value, msgspec.Struct) else value.__dataclass_params__
+    return not (options.frozen and options.eq)

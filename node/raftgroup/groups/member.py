@@ -431,6 +431,21 @@ class GroupMember:
         """Return the error for a request that needs a member, while ``replica`` is None."""
         return NotBootstrapped(self.explain()) if self.standby_state is None else Unavailable("standby")
 
+    def why_not_upgraded(self) -> str:
+        """Return which members delay the activation of this member's code, as far as this member knows."""
+        replica, declarations = self.replica, self._present_membership().declarations
+        if replica is None:
+            return ""
+        own, configuration = replica.state.declaration_hash, replica.node.configuration
+        members = (*configuration.voters, *configuration.outgoing, *configuration.learners)
+        others = sorted({member.name for member in members} - {self.setup.name})
+        reasons = []
+        if differing := [name for name in others if declarations.get(name, 0) not in (0, own)]:
+            reasons.append(f"other code runs on {', '.join(differing)}")
+        if missing := [name for name in others if name not in self.setup.channel.peers()]:
+            reasons.append(f"{', '.join(missing)} can't be reached (start or remove it)")
+        return "; ".join(reasons) or "the leader activates it when all have run it for ReplicaOptions.upgrade_delay"
+
     def _member(self) -> Replica:
         if self.replica is None:
             raise self.why_no_member()
@@ -616,22 +631,27 @@ class When:
         """Wait until this member follows a leader and has caught up with the log."""
         await self._until(lambda: self._member.is_online, "the group to be online")
 
-    async def _until(self, predicate: Callable[[], bool], what: str) -> None:
+    async def _until(self, predicate: Callable[[], bool], what: str, explain: Callable[[], str] = str) -> None:
         try:
             await self._member.until(predicate, self._timeout, what)
         except TimeoutError as error:
-            if why := self._member.explain():
+            if why := self._member.explain() or explain():
                 raise TimeoutError(f"{error}: {why}") from None
             raise
 
     async def upgraded(self) -> None:
-        """Wait until the group has activated this member's code: its version, and its new fields and classes."""
+        """Wait until the group has activated this member's code: its version, and its new fields and classes.
+
+        That needs all members to run this code. A TimeoutError names the members that don't.
+        """
         member = self._member
 
         def is_upgraded() -> bool:
             return member.is_readable and member.state is not None and member.state.is_upgraded
 
-        await member.until(is_upgraded, self._timeout, "the upgrade, which needs all members to run the same code")
+        await self._until(
+            is_upgraded, "the upgrade, which needs all members to run the same code", member.why_not_upgraded
+        )
 
     async def leader(self) -> str:
         """Wait until there is a leader, and return its name."""

@@ -4,17 +4,22 @@ import asyncio
 import decimal
 import logging
 import sys
-from contextlib import AsyncExitStack
+from collections import namedtuple
+from contextlib import AsyncExitStack, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass, make_dataclass
+from dataclasses import dataclass, field, make_dataclass
 from decimal import Decimal
+from enum import Flag, IntEnum
 from functools import cached_property
+from typing import Generic, NamedTuple, TypeVar
 from unittest.mock import Mock
 
 import pytest
 
 from raftgroup import (
     ApplyContext,
+    CommandFailed,
+    GroupError,
     IncompatibleMachine,
     MemberStopped,
     Network,
@@ -25,8 +30,10 @@ from raftgroup import (
 )
 from raftgroup.api.declaration import describe_attributes
 from raftgroup.api.typed_machine import TypedMachine
+from raftgroup.codec import Codec
 from support.network.members import NETWORK
 
+T = TypeVar("T")
 SECONDS = 30.0
 QUICK = ReplicaOptions(tick=0.01, announce_every=0.02, check_every=4, upgrade_delay=0)
 ACCEPTING = QUICK._replace(accept_changes=True)
@@ -278,3 +285,168 @@ def test_attributes_are_described_by_their_values_and_not_by_their_addresses():
     assert described({0, 8}) == described({8, 0})
     assert described(["a" * 500, 1]) != described(["a" * 500, 2])
     assert described(logging.Logger("a", logging.INFO)) == described(logging.Logger("a", logging.DEBUG))
+
+
+def job_with(annotation, *default):
+    return make_dataclass("Job", [("number", int), ("extra", annotation, *default)])
+
+
+def row(*names):
+    return NamedTuple("Row", [(name, int) for name in names])
+
+
+@dataclass
+class Box(Generic[T]):
+    value: T
+
+
+def levels(names, kind=IntEnum):
+    return job_with(kind("Level", names))
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        (Job, job_with(Decimal, 0), "the default of the new field Job.extra: expected Decimal, not int 0"),
+        (Job, job_with(str, None), "the default of the new field Job.extra: expected str, not None"),
+        (job_with(int, 0), job_with(int, 5), "the default of Job.extra is 5, but the group has recorded 0"),
+        (job_with(int, 0), job_with(int | None), "the default of Job.extra was removed"),
+        (levels("LOW HIGH"), levels("LOW MIDDLE HIGH"), "the value of Level.HIGH is 3, but the group has recorded 2"),
+        (levels("READ WRITE", Flag), levels("WRITE READ", Flag), "the value of Level.READ is 2, but"),
+        (row("price", "time"), row("time", "price"), "lacks the order of Row.price before Row.time"),
+        (tuple[Box[int], Box[str]], tuple[Box[str], Box[int]], r"lacks int in command\[0\]<Box>.value"),
+    ],
+)
+def test_a_change_of_classes_that_gives_old_commands_another_meaning_is_rejected(old, new, message):
+    with pytest.raises(IncompatibleMachine, match=message):
+        TypedMachine(queue(new, 2)).check_declaration(TypedMachine(queue(old)).declaration)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "command"),
+    [
+        (Job, job_with(Decimal, Decimal(0)), lambda job: job(1, Decimal("0.00"))),
+        (Job, job_with(float, 0.0), lambda job: job(1, -0.0)),
+        (Job, job_with(tuple[float, ...], (1.0,)), lambda job: job(1, (1,))),
+        (tuple[Box[int], Box[int | None]], tuple[Box[int | None], Box[int | None]], lambda _: (Box(None), Box(1))),
+        (Flag("Mode", {"READ": 1}), Flag("Mode", {"READ": 1, "ADMIN": 6}), lambda mode: mode.ADMIN),
+    ],
+)
+def test_a_command_that_an_old_member_would_not_decode_to_the_same_value_is_not_sent(old, new, command):
+    machine = TypedMachine(queue(new))
+    machine.activate(TypedMachine(queue(old)).declaration)
+    with pytest.raises(UpgradePending):
+        machine.encode([command(new)])
+
+
+def test_a_class_in_an_attribute_or_a_default_can_get_a_field():
+    def declared(limits, version, **values):
+        return TypedMachine(queue(job_with(limits, field(default_factory=limits)), version, limits=limits(**values)))
+
+    old = declared(make_dataclass("Limits", [("most", int, 5)]), 1).declaration
+    wider = make_dataclass("Limits", [("most", int, 5), ("least", int, 0)])
+    declared(wider, 2).check_declaration(old)
+    with pytest.raises(IncompatibleMachine, match=r"limits\.most is 6, but the group has recorded 5"):
+        declared(wider, 2, most=6).check_declaration(old)
+
+
+class Tagged(namedtuple("Tagged", "tags", defaults=[[]])):
+    tags: list[str]
+
+
+@pytest.mark.parametrize(
+    ("job", "message"),
+    [(tuple[Job, UrgentJob], "two different classes are named Job"), (Tagged, "Tagged.tags has a mutable default")],
+)
+def test_classes_that_the_group_could_not_keep_apart_are_rejected(job, message):
+    with pytest.raises(TypeError, match=message):
+        TypedMachine(queue(job))
+
+
+@pytest.mark.parametrize("accept_changes", [False, True])
+@pytest.mark.parametrize("newer", [queue(UrgentJob), queue(version=2), queue(UrgentJob, 2, limit=1)])
+def test_a_rollback_after_the_activation_is_never_accepted(newer, accept_changes):
+    with pytest.raises(IncompatibleMachine, match="start the newer code") as raised:
+        TypedMachine(queue(), accept_changes).check_declaration(TypedMachine(newer).declaration)
+    assert "accept_changes" not in str(raised.value)
+
+
+def test_a_snapshot_does_not_split_an_object_that_the_state_contains_twice():
+    machine = TypedMachine(queue())
+    machine._machine.state += [Job(1)] * 2
+    with pytest.raises(TypeError, match="the same Job object twice"):
+        list(machine.snapshot())
+
+
+def test_a_result_of_newer_code_does_not_look_like_a_command_that_was_not_sent():
+    events = [((1, 0), ("returned", 0, Codec(str, "result", tagged=True).encode("new")))]  # from a snapshot
+    with pytest.raises(CommandFailed, match="executed the command, but this code can't decode its result"):
+        TypedMachine(queue()).result(events)
+
+
+async def test_a_timeout_names_the_members_that_delay_the_upgrade(tmp_path):
+    async with AsyncExitStack() as stack:
+        networks, groups = await three(stack, tmp_path)
+
+        async def times_out(member, message):
+            async with asyncio.timeout(SECONDS):
+                while True:
+                    with pytest.raises(TimeoutError) as raised:
+                        await groups[member].when(0.02).upgraded()
+                    if str(raised.value).endswith(message):
+                        return
+
+        for member in (0, 1):
+            await groups[member].close()
+            groups[member] = await networks[member].join(queue(UrgentJob), key="key", options=QUICK)
+        for member in (0, 1):  # at least one of them is a follower
+            await times_out(member, "other code runs on c")
+        await groups[2].close()
+        await times_out(0, "c can't be reached (start or remove it)")
+
+
+async def test_a_member_that_is_added_after_an_upgrade_and_a_restart_needs_no_old_rule(network, tmp_path):
+    await with_jobs(network, close)
+    group = await alone(network, queue(version=2))
+    await group.when(SECONDS).upgraded()
+    await group.close()
+    group = await alone(network, queue(version=2, rule=negate))
+    assert await state_of_a_new_member(network, group, tmp_path, queue(version=2, rule=negate)) == [0, 1, 2, 3, 4]
+
+
+async def test_an_accepted_change_of_a_rule_also_holds_for_members_that_are_added_later(network, tmp_path):
+    await with_jobs(network, crash)
+    group = await alone(network, queue(rule=negate), ACCEPTING)
+    await group.when(SECONDS).upgraded()
+    await group._member.until(lambda: group._member.replica.node.first_index > 5, SECONDS, "a snapshot")
+    assert await state_of_a_new_member(network, group, tmp_path, queue(rule=negate)) == [0, -1, -2, -3, -4]
+
+
+async def state_of_a_new_member(network, group, root, machine):
+    async with Network(NETWORK, root / "bo") as bo:
+        await bo.discovery.sync_with(network.local.address)
+        added = await bo.join(machine, key="key", options=QUICK)
+        await group.change_members("ada", learners=["bo"])
+        await added.when(SECONDS).online()
+        return (await added.query()).value
+
+
+async def test_a_group_in_which_all_members_differ_continues_with_the_state_of_one(tmp_path):
+    async with AsyncExitStack() as stack:
+        networks, groups = await three(stack, tmp_path, QUICK._replace(check_every=1000))
+        for number, group in enumerate(groups):
+            group._member.machine._machine.state.append(Job(number))
+        for group in groups:
+            await group.close()  # the snapshots now differ
+        groups = [await each.join(queue(), key="key", options=QUICK._replace(check_every=1)) for each in networks]
+        async with asyncio.timeout(SECONDS):
+            while not any(network.failure for network in networks):
+                with suppress(GroupError):
+                    await groups[0].execute(Job(9), timeout=0.1)
+                await asyncio.sleep(0)
+    async with Network(NETWORK, tmp_path / "a") as first:
+        group = await first.join(queue(), key="key", options=ACCEPTING)
+        await group.recover(wait=0)
+        await group.when(SECONDS).online()
+        await group.close()
+        assert (await (await alone(first, queue())).query()).value[0] == 0

@@ -8,6 +8,8 @@ from raftgroup.groups.state.replicated import MAX_RECOVERY_NUMBER, CheckResult, 
 from raftgroup.groups.state.settings import encode_changes
 from raftgroup.sessions.envelope import EntryType, Request
 
+CHECK_INTERVAL_MS = 10_000  # of elapsed time; see ``_is_check_due``
+
 
 class Housekeeping:
     """Selects the entries that the leader proposes for the group itself.
@@ -24,6 +26,7 @@ class Housekeeping:
         self.initial_done = False  # the initial commands were returned, and ``retry`` wasn't called since
         self._proposed: set[int] = set()  # types that were proposed and aren't applied yet
         self._last_check = 0
+        self._last_check_ms = 0  # elapsed time
         self._is_new_group = False
 
     def start_term(self, term: int, is_new_group: bool = False) -> None:
@@ -33,13 +36,13 @@ class Housekeeping:
             self._is_new_group = is_new_group
             self.initial_done = False
             self._proposed.clear()
-            self._last_check = self._state.index
+            self._last_check, self._last_check_ms = self._state.index, self._state.elapsed_ms
 
     def applied(self, type: int) -> None:
         """Allow the next entry of a type, because the last one was applied."""
         self._proposed.discard(type)
         if type == EntryType.CONSISTENCY_CHECK:
-            self._last_check = self._state.index
+            self._last_check, self._last_check_ms = self._state.index, self._state.elapsed_ms
 
     def retry(self) -> None:
         """Make ``due`` return all entries again, because one of them could not be proposed."""
@@ -66,7 +69,7 @@ class Housekeeping:
         starts_log_time = stamp_ms > 0 and not state.has_begun
         if starts_log_time or state.is_due(stamp_ms, elapsed_ms):
             self._add(entries, EntryType.TICK)
-        if state.index - self._last_check >= self._check_every or state.upgrade_index > self._last_check:
+        if self._is_check_due(elapsed_ms):
             self._add(entries, EntryType.CONSISTENCY_CHECK)
         if result is not None:
             self._add(entries, EntryType.CHECK_RESULT, msgpack.packb([result.check_index, result.hash]))
@@ -76,6 +79,19 @@ class Housekeeping:
         if memory and memory != state.settings.member_memory:
             self._add(entries, EntryType.CONFIGURE, encode_changes({"member_memory": memory}))
         return entries
+
+    def _is_check_due(self, elapsed_ms: int) -> bool:
+        """Return whether to compare the members' states: after ``check_every`` entries, and after an upgrade.
+
+        A user's machine may get only a few commands a day, and may not be deterministic. So it is also compared at an
+        interval, but only if a command was applied since the last check. An idle group therefore writes nothing.
+        """
+        state = self._state
+        if state.index - self._last_check >= self._check_every or state.upgrade_index > self._last_check:
+            return True
+        if state.self_checking is None or elapsed_ms - self._last_check_ms < CHECK_INTERVAL_MS:
+            return False
+        return state.last_event_index > max(state.checks, default=0)
 
     def _add(self, entries: list[Request], type: EntryType, body: bytes = b"") -> None:
         if type not in self._proposed:

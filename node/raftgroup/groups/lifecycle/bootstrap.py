@@ -60,6 +60,7 @@ class View(NamedTuple):
     logs_by_id: tuple[tuple[int, KnownLog], ...] = ()  # the same without a question, for each id of the receiver's name
     origin: Origin | None = None  # of the state with which the sender starts a group, or has started it
     ancestors: tuple[bytes, ...] = ()  # incarnations that the sender's has replaced; see ``GroupSetup``
+    declaration: int = 0  # a hash of the declaration of the sender's state machine; only for messages to users
 
     def to_wire(self) -> list[Any]:
         return [
@@ -72,7 +73,7 @@ class View(NamedTuple):
             list(self.known_log) if self.known_log is not None else None,
             [[id, *known] for id, known in self.logs_by_id],
             encode_record(self.origin) if self.origin is not None else None,
-            *([list(self.ancestors)] if self.ancestors else []),
+            *([list(self.ancestors), self.declaration] if self.ancestors or self.declaration else []),
         ]
 
 
@@ -112,7 +113,9 @@ def view_from_wire(fields: list[Any]) -> View:
     origin = decode_record(origin, Origin) if type(origin) is bytes else None
     known = known_log_from_wire(known_log)
     ancestors = tuple(fields[9]) if len(fields) > 9 and type(fields[9]) is list else ()
-    return View(own, initial_size, incarnation, _members(first), _members(sees), known, logs, origin, ancestors)
+    declaration = fields[10] if len(fields) > 10 and type(fields[10]) is int else 0
+    first, sees = _members(first), _members(sees)
+    return View(own, initial_size, incarnation, first, sees, known, logs, origin, ancestors, declaration)
 
 
 def _members(rows: Any) -> tuple[Member, ...]:

@@ -86,6 +86,7 @@ class Membership:
         self.replica: Replica | None = None
         self.unassigned_nodes: dict[str, Member] = {}  # connected nodes without a group
         self.other_incarnations: set[str] = set()  # connected members of another group with the same key
+        self.declarations: dict[str, int] = {}  # of connected members, by name; see ``View.declaration``
         self.frames_refused = 0
         self.log_ends: dict[str, tuple[int, int]] = {}  # name -> last term and index of a member's log, if asked for
         self.on_entered: Callable[[Replica], None] = lambda replica: None
@@ -421,6 +422,7 @@ class Membership:
 
     def _on_announce(self, peer: str, fields: list[Any]) -> None:
         view, replica = view_from_wire(fields), self.replica
+        self.declarations[peer] = view.declaration
         self.other_incarnations.discard(peer)
         if not view.incarnation:
             self.unassigned_nodes[peer] = view.member
@@ -479,6 +481,7 @@ class Membership:
         first = decode_configuration(self.identity.configuration).voters if self.identity.configuration else ()
         view = View(member, self._setup.options.initial_size, self.identity.incarnation, first, (member,))
         replica = self.replica
+        view = view._replace(declaration=replica.state.declaration_hash if replica else 0)
         origin = replica.state.archive.origin if replica else None
         if not self._setup.has_operator:
             earlier = (*self._ancestors, origin.incarnation) if origin else self._ancestors
@@ -497,6 +500,7 @@ class Membership:
 
     def _on_disconnected(self, peer: str) -> None:
         self.other_incarnations.discard(peer)
+        self.declarations.pop(peer, None)
         self.unassigned_nodes.pop(peer, None)
         if self.replica is not None:
             self.replica.peer_lost(peer)

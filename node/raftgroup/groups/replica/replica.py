@@ -570,12 +570,20 @@ class Replica:
             self.snapshots.tick()
             self.leadership.tick(now)
             if self.is_online:
-                self._accepts_changes = False
+                if self._accepts_changes:
+                    self._keep_accepted_state()
                 self.known_logs.tick(now)
         except Exception as error:
             self.fail(error)
             raise
         self.wake()
+
+    def _keep_accepted_state(self) -> None:
+        """Replace the log by a snapshot, because its old checks would stop every member that applies it later."""
+        self._accepts_changes = False
+        if self.state.is_upgraded:  # otherwise the coming upgrade does that
+            self.state.upgrade_index = self.state.index
+            self.snapshots.take_if_due()
 
     def _notice_leader(self) -> None:
         leader = self._soft_state.leader

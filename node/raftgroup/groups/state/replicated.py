@@ -97,7 +97,7 @@ class ReplicatedState:
         self.machine_version = 1
         self.self_checking = machine if isinstance(machine, SelfChecking) else None
         self.declaration_hash = mix(self.self_checking.declaration) if self.self_checking else 0  # of this code
-        self.upgrade_index = 0  # of the entry that last replaced a declaration; not replicated
+        self.upgrade_index = 0  # earlier entries were written for other code; not replicated
         self._use(Settings())
         self.sessions = Sessions()
         self.keys = IdempotencyKeys()
@@ -554,7 +554,7 @@ class ReplicatedState:
             raise ValueError(
                 f"the snapshot is of the state machine {signature!r}, but this group runs {self.machine.signature!r}"
             )
-        if version > self.machine.version and self.self_checking is None:  # which checks its declaration
+        if version > self.machine.version and self.self_checking is None:  # otherwise the machine rejects it
             raise UnknownFormat(f"state machine version {version}; this node supports up to {self.machine.version}")
         self.index, self.now_ms, self.elapsed_ms, self.machine_version = index, now_ms, elapsed_ms, version
         self.last_event_index = index

@@ -3,7 +3,9 @@
 import msgpack
 import pytest
 
-from raftgroup.groups.leader.housekeeping import Housekeeping
+from raftgroup import ApplyContext, StateMachine
+from raftgroup.api.typed_machine import TypedMachine
+from raftgroup.groups.leader.housekeeping import CHECK_INTERVAL_MS, Housekeeping
 from raftgroup.groups.state.replicated import CheckResult, ReplicatedState
 from raftgroup.sessions.envelope import (
     EntryType,
@@ -16,8 +18,8 @@ INITIAL = [msgpack.packb([["add", 0]]), msgpack.packb([["add", 1]])]
 
 
 class Leader:
-    def __init__(self, initial=(), check_every=100):
-        self.state = ReplicatedState(Counter(initial=initial))
+    def __init__(self, initial=(), check_every=100, machine=None):
+        self.state = ReplicatedState(machine or Counter(initial=initial))
         self.log = LogWriter(self.state)
         self.log.write(EntryType.TICK)
         self.housekeeping = Housekeeping(self.state, check_every)
@@ -169,3 +171,31 @@ def test_the_memory_of_the_smallest_member_becomes_a_setting(leader):
     leader.housekeeping.applied(EntryType.CONFIGURE)
     assert leader.due(memory=2 << 30) == []
     assert leader.state.shares.machine > before
+
+
+class Sum(StateMachine):
+    signature = "sum"
+    state: int = 0
+
+    def apply(self, command: int, context: ApplyContext) -> None:
+        self.state += command
+
+
+def test_a_quiet_group_checks_a_typed_machine_soon_after_a_command_and_then_rests():
+    machine = TypedMachine(Sum())
+    leader, check = Leader(machine=machine), [Request(EntryType.CONSISTENCY_CHECK)]
+    for term in (1, 2):
+        leader.log.write(EntryType.PLAIN_COMMANDS, machine.encode([1]), 1)
+        leader.housekeeping.start_term(term)  # a new leader checks the commands of its predecessor
+        assert leader.due() == []
+        leader.log.clock_ms += CHECK_INTERVAL_MS
+        assert leader.due() == check
+        leader.apply(EntryType.CONSISTENCY_CHECK)
+    leader.log.clock_ms += 100 * CHECK_INTERVAL_MS
+    assert leader.due() == []
+
+
+def test_a_machine_of_bytes_is_checked_only_after_a_number_of_entries(leader):
+    leader.log.plain(["add", 1])
+    leader.log.clock_ms += 100 * CHECK_INTERVAL_MS
+    assert leader.due() == []

@@ -33,6 +33,7 @@ class Scene:
         self.on_obsolete = Mock()
         self.replica = Mock(leader=0, phase=Phase.MEMBER, statistics=Statistics(0.0))
         self.replica.state.archive.origin = None
+        self.replica.state.declaration_hash = 0
         self.replica.known_logs = Mock(of_name=lambda name: (), proof_of_loss=lambda logs: dict(logs).get(1))
         self.replica.known_logs.of.return_value = KnownLog(5, 0, 0)
         self.membership = None
