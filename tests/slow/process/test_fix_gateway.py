@@ -160,7 +160,7 @@ async def test_a_slow_reader_of_market_data_is_disconnected_and_gets_no_old_pric
     await asyncio.gather(*(venue.admin.place("bid", venue.pair, 1, price, trader=venue.bob) for price in range(1, 201)))
     request = f"V|262=m|263=0|264=0|267=1|269=0|146=1|55={venue.pair}"
     slow.writer.transport.pause_reading()
-    served = venue.gateway._by_comp_id["SLOW"]
+    [served] = venue.gateway._by_comp_id["SLOW"]
     served._transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
     await slow.send(*[request] * 900)
     await other.ask(request, "W|268=200")
@@ -247,7 +247,6 @@ async def test_a_refused_logon_gets_no_answer_and_leaves_the_first_connection(ve
     strangers = {
         "wrong_password": ("DESK", PASSWORD + "!"),
         "unknown_comp_id": ("DSEK",),
-        "already_connected": ("DESK",),
     }
     for reason, credentials in strangers.items():
         assert await venue.stranger(*credentials).log_on(venue.port) is None
@@ -259,6 +258,21 @@ async def test_a_refused_logon_gets_no_answer_and_leaves_the_first_connection(ve
     await venue.counted("refused_logons_total", reason="number_too_low")
     desk.next_out = 1
     check(await desk.log_on(venue.port, "|141=Y"), "A|34=1|141=Y")
+
+
+async def test_a_backup_host_takes_over_only_if_the_first_connection_fails_a_test_request(venue: Venue) -> None:
+    desk, backup = await venue.client("DESK"), venue.stranger("DESK")
+    backup.next_out = 3
+    refused = asyncio.create_task(backup.log_on(venue.port))
+    await desk.send(f"0|112={(await desk.expect('1'))[112]}")
+    assert await venue.stranger("DESK").log_on(venue.port) is None
+    await venue.counted("refused_logons_total", reason="already_connected")
+    assert await refused is None
+    await venue.counted("refused_logons_total", reason="mailbox_in_use")
+    backup.next_out = 3
+    check(await backup.log_on(venue.port), "A|34=4")
+    await venue.counted("disconnects_total", reason="heartbeat_timeout")
+    await backup.ask(venue.order("a"), "8|150=0")
 
 
 async def test_malformed_oversized_and_slow_input_and_a_flood_of_connections_leave_others_alone(venue: Venue) -> None:
@@ -291,7 +305,7 @@ async def test_a_client_that_never_reads_is_disconnected_and_loses_nothing(
 ) -> None:
     desk, deaf = await venue.client("DESK"), await venue.client("DEAF", venue.bob)
     deaf.writer.transport.pause_reading()
-    served = venue.gateway._by_comp_id["DEAF"]
+    [served] = venue.gateway._by_comp_id["DEAF"]
     served._transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
     await deaf.send(venue.order("a", 2, 200))
     sent = 1

@@ -34,7 +34,7 @@ _NUMBER, _SENDER, _TIME, _TARGET = (
 _WITH_CHECKSUM = f"%b{Tag.CHECK_SUM}=%03d{SOH}".encode()
 _TAG = re.compile(r"\x01(-?[0-9]{1,9})=")
 _TIMESTAMP = re.compile(r"([0-9]{8})-([01][0-9]|2[0-3]):([0-5][0-9]):([0-5][0-9]|60)")
-_FRACTION = re.compile(r"\.(?:[0-9]{3}){1,3}")
+_FRACTION = re.compile(r"\.[0-9]+")
 # The tag of each field of data, by the tag of its length. No other field may contain SOH: answers repeat their values.
 _DATA_TAGS = {93: 89} | {tag: tag + 1 for tag in (90, 95, 212, *range(348, 366, 2), 445, 618, 621)}
 _LENGTHS = frozenset(_DATA_TAGS)
@@ -184,7 +184,7 @@ def milliseconds(text: str) -> int | None:
     seconds, fraction = _seconds(text[:17]), text[17:]
     if seconds is None or (fraction and not _FRACTION.fullmatch(fraction)):
         return None
-    return seconds * 1000 + int(fraction[1:4] or 0)
+    return seconds * 1000 + int(fraction[1:4].ljust(3, "0"))
 
 
 @lru_cache(256)

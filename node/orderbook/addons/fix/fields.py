@@ -85,7 +85,7 @@ ADMIN = {
     MsgType.LOGON: Layout((98, 108), (95, 96, 141, 789, 383, 464, 553, 554), {384: (372, 385)}),
 }
 _SESSION_FORMATS = {
-    **dict.fromkeys((7, 16, 36, 45, 108), COUNT),
+    **dict.fromkeys((7, 16, 36, 45, 108, 789), COUNT),
     **dict.fromkeys((43, 97, 123, 141), BOOLEAN),
     **dict.fromkeys((52, 122), TIMESTAMP),
     98: one_of("0"),

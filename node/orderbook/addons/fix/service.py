@@ -62,7 +62,7 @@ class Gateway(GatewayProcess):
         super().__init__(runtime, settings)
         self.access = Access(runtime, http, settings.nodes, settings.trust, self._issuer, TIMEOUT_SECONDS)
         self._connections: set[Connection] = set()
-        self._by_comp_id: dict[str, Connection] = {}
+        self._by_comp_id: dict[str, list[Connection]] = {}  # one may wait for the end of the other
         self._endings: set[asyncio.Task[None]] = set()
         self._logons = Logons()
         self._logged_refusals = 0
@@ -160,12 +160,17 @@ class Gateway(GatewayProcess):
     # --- connections --------------------------------------------------------------------------------------------------
 
     def _admitted(self) -> Iterator[tuple[Connection, FixKey]]:
-        return ((connection, connection.key) for connection in self._by_comp_id.values() if connection.key)
+        return ((connection, connection.key) for connection in self._connections if connection.key)
 
     def _admit(self, connection: Connection, logon: Message) -> FixKey | str:
         key = self._logons.check(logon, self.keys, connection.address, self._runtime.wall_ms())
-        if isinstance(key, FixKey) and self._by_comp_id.setdefault(key.comp_id, connection) is not connection:
-            return "already_connected"
+        if isinstance(key, FixKey):
+            others = self._by_comp_id.setdefault(key.comp_id, [])
+            if len(others) > 1:
+                return "already_connected"
+            for other in others:
+                other.call(other.session.challenge)
+            others.append(connection)
         return key
 
     def _on_closed(self, connection: Connection) -> None:
@@ -174,7 +179,7 @@ class Gateway(GatewayProcess):
         self._endings.add(connection.ending)
         connection.ending.add_done_callback(self._endings.remove)
         if key is not None:
-            del self._by_comp_id[key.comp_id]
+            self._by_comp_id[key.comp_id].remove(connection)
         fields = {"address": connection.accepted.address, "comp_id": printable(connection.comp_id)}
         fields |= {"reason": session.closed or "", "detail": printable(session.detail)}
         if session.is_logged_on:

@@ -38,7 +38,8 @@ from orderbook.addons.fix.tags import MsgType, Tag
 from orderbook.book import Append, Attach, Command, Deliver, MailboxChanged, MailboxPage, Rejected, RejectReason
 
 LOGON_SECONDS = 10.0
-ATTACH_SECONDS = 8.0  # longer than the group keeps the session of a dead gateway
+ATTACH_SECONDS = 8.0  # longer than a challenge, and than the group keeps the session of a dead gateway
+CHALLENGE_SECONDS = 5.0  # to answer a TestRequest while another connection waits for the session
 ATTACH_PAUSE_SECONDS = 0.2
 ANSWER_SECONDS = 10.0
 HEARTBEAT_SECONDS = range(1, 301)
@@ -46,11 +47,13 @@ TEST_AFTER, CLOSE_AFTER = 1.2, 2.4  # heartbeat intervals without an inbound mes
 CLOCK_DIFFERENCE_MS = 120_000
 MAX_UNANSWERED = 1_000  # commands
 MAX_QUEUED = 1_000  # messages after a gap
+ASK_AGAIN_SECONDS = 1.0  # after a resend that has skipped the gateway's own ResendRequest
 GAP_SECONDS = 30.0  # without progress; the orders after a gap must not be executed much later
 BATCH_COMMANDS = 200  # a batch ends with the message that reaches this number
 _UNSUPPORTED_MESSAGE_TYPE = 3
 _TEST_REQ_ID_BYTES = 512
 _ADMIN_TABLE = Table({}, {})
+_REJECTS = (MsgType.REJECT, MsgType.BUSINESS_MESSAGE_REJECT)  # never answered, or two programs could reject forever
 
 
 class Execute(NamedTuple):
@@ -102,6 +105,9 @@ class Session:
         self._next_in = 0
         self._queue: dict[int, str] = {}  # the text of each message after a gap; empty if it was already served
         self._gap_end = 0  # the number that caused the last ResendRequest
+        self._ask_again_at: float | None = None
+        self._next_expected = 0  # NextExpectedMsgSeqNum of the Logon, if it has one
+        self._challenged_at: float | None = None  # until a message arrives
         self._is_deferred = False
         self._further_replies: Iterator[str | Execute] | None = None  # to the last message
         self._interval = 0
@@ -176,6 +182,12 @@ class Session:
         if self.closed is None:
             self._outbox.send(body)
 
+    def challenge(self) -> None:
+        """Test the client, because another connection wants its session. The connection ends if it stays silent."""
+        if self.attached is not None and self._logout is None and self._challenged_at is None:
+            self._challenged_at = self._clock.monotonic()
+            self._send_admin(MsgType.TEST_REQUEST, (Tag.TEST_REQ_ID, "TEST"))
+
     def close(self, reason: str, detail: str = "") -> None:
         """End the session without a Logout. Only the first reason counts."""
         if self.closed is None:
@@ -205,10 +217,16 @@ class Session:
     def _keep_alive(self, now: float) -> None:
         if self._is_blocked():  # the client's messages may be waiting
             self._heard_at = self._advanced_at = now
+            if self._challenged_at is not None:
+                self._challenged_at = now
+        if self._ask_again_at is not None and now >= self._ask_again_at:
+            self._ask_again_at = None
+            self._send_resend_request()
+        has_failed_challenge = self._challenged_at is not None and now - self._challenged_at >= CHALLENGE_SECONDS
         silence = (now - self._heard_at) / self._interval
         if self._queue and now - self._advanced_at >= GAP_SECONDS:
             self.close("gap_not_filled", f"number {self._next_in} did not arrive for {GAP_SECONDS:g} s")
-        elif silence >= CLOSE_AFTER:
+        elif silence >= CLOSE_AFTER or has_failed_challenge:
             self.close("heartbeat_timeout", f"no message arrived for {now - self._heard_at:.1f} s")
         elif silence >= TEST_AFTER:
             if not self._is_testing:
@@ -234,6 +252,7 @@ class Session:
             self._outbox = outbox(application, self._writer, self._submit)
         mailbox, self._interval = self._application, int(logon[Tag.HEART_BT_INT])
         reset = logon.get(Tag.RESET_SEQ_NUM_FLAG) == "Y"
+        self._next_expected = 0 if reset else int(logon.get(Tag.NEXT_EXPECTED_MSG_SEQ_NUM, "0"))
         self._attach = Attach(mailbox.name, mailbox.with_reports, logon.number, reset, mailbox.trader)
         self._submit(self._attach)
 
@@ -258,10 +277,15 @@ class Session:
             self.close(rejection.reason.value)
 
     def _begin(self, attach: Attach, attached: MailboxChanged) -> None:
+        if self._next_expected > attached.number:
+            self.close("invalid_logon", f"NextExpectedMsgSeqNum must be at most {attached.number}")
+            return
         self._attach, self.is_logged_on, self._heard_at = None, True, self._clock.monotonic()
-        self._next_in, self._queue, self._gap_end = attached.next_in, {}, 0
+        self._next_in, self._queue, self._gap_end, self._ask_again_at = attached.next_in, {}, 0, None
         terms = (Tag.ENCRYPT_METHOD, 0), (Tag.HEART_BT_INT, self._interval)
         self._outbox.begin(attached, compose(MsgType.LOGON, [*terms, (Tag.RESET_SEQ_NUM_FLAG, "Y" * attach.reset)]))
+        if 0 < self._next_expected < attached.number:  # such a client sends no ResendRequest
+            self._outbox.resend(self._next_expected, attached.number)
         if attach.number < self._next_in:
             return
         if attach.with_reports:
@@ -309,7 +333,7 @@ class Session:
         if message is None:
             return False
         self._counts["in"] += 1
-        self._heard_at, self._is_testing = self._clock.monotonic(), False
+        self._heard_at, self._is_testing, self._challenged_at = self._clock.monotonic(), False, None
         if not self.is_logged_on:
             self._log_on(message)
         elif self._has_valid_header(message):
@@ -369,7 +393,10 @@ class Session:
     def _request_resend(self, gap_end: int) -> None:
         if self.closed is None and self._logout is None:
             self._gap_end, self._advanced_at = gap_end, self._clock.monotonic()
-            self._send_admin(MsgType.RESEND_REQUEST, (Tag.BEGIN_SEQ_NO, self._next_in), (Tag.END_SEQ_NO, 0))
+            self._send_resend_request()
+
+    def _send_resend_request(self) -> None:
+        self._send_admin(MsgType.RESEND_REQUEST, (Tag.BEGIN_SEQ_NO, self._next_in), (Tag.END_SEQ_NO, 0))
 
     def _process(self, message: Message) -> None:
         table = self._application.table
@@ -377,7 +404,7 @@ class Session:
             self._reject(message, problem)
         elif message.type == MsgType.SEQUENCE_RESET:
             self._skip(message)
-        elif message.type in ADMIN:
+        elif message.type in ADMIN or message.type in _REJECTS:
             self._deliver(self._next_in + 1)
             self._process_admin(message)
         elif message.type not in table.layouts:
@@ -411,13 +438,16 @@ class Session:
         last = min(int(request[Tag.END_SEQ_NO]) or self._outbox.sent, self._outbox.sent)
         if first <= last:
             self._outbox.resend(first, last)
+            if self._queue:  # some engines discard all messages after a gap, and so have not seen the gateway's request
+                self._ask_again_at = self._clock.monotonic() + ASK_AGAIN_SECONDS
 
     def _reject(self, message: Message, problem: Problem) -> None:
         self._counts["rejected"] += 1
         uses_its_number = message.type != MsgType.SEQUENCE_RESET or message.get(Tag.GAP_FILL_FLAG) == "Y"
         if message.number == self._next_in and uses_its_number:
             self._deliver(self._next_in + 1)
-        self._outbox.send(reject(message, problem))
+        if message.type not in _REJECTS:
+            self._outbox.send(reject(message, problem))
 
     def _reject_and_log_out(self, message: Message, reason: Reason) -> None:
         self._reject(message, Problem(reason))
@@ -444,7 +474,7 @@ class Session:
     def _deliver(self, next_in: int, request: str = "", command: Command | None = None) -> None:
         mailbox = self._application
         self._submit(Deliver(mailbox.name, self._outbox.sent, self._next_in, next_in, request, command, mailbox.trader))
-        self._next_in, self._advanced_at = next_in, self._heard_at
+        self._next_in, self._advanced_at, self._ask_again_at = next_in, self._heard_at, None
 
     def _send_admin(self, type: str, *fields: tuple[int, object]) -> None:
         self._writer.active_at = self._clock.monotonic()

@@ -28,9 +28,14 @@ def test_timestamps_agree_with_the_standard_library() -> None:
         assert (milliseconds(text), milliseconds(text[:17])) == (ms, ms - ms % 1000)
 
 
-@pytest.mark.parametrize("text", ["20270229-00:00:00", "00000101-00:00:00", "20270101-24:00:00", NOW + "0", "20270101"])
+@pytest.mark.parametrize("text", ["20270229-00:00:00", "00000101-00:00:00", "20270101-24:00:00", NOW + "x", "20270101"])
 def test_an_invalid_timestamp_has_no_value(text: str) -> None:
     assert milliseconds(text) is None
+
+
+@pytest.mark.parametrize(("decimals", "ms"), [("5", 500), ("05", 50), ("1239999", 123), ("123456789012", 123)])
+def test_a_timestamp_may_have_any_number_of_decimals(decimals: str, ms: int) -> None:
+    assert milliseconds(f"19700101-00:00:00.{decimals}") == ms
 
 
 def test_a_message_may_have_8_kib_and_a_larger_one_fails_before_its_body_arrives() -> None:

@@ -146,6 +146,57 @@ def test_a_dropped_resend_request_is_repeated(venue: Venue) -> None:
     assert client.take(7) == ["A 1", "B 2", "2 3 7=2"]
 
 
+@pytest.mark.parametrize("reject", ["j|45=1|372=9|380=3", "3|45=1", "j|58=", "3|45=x", "3|43=Y|45=1"])
+def test_a_reject_is_never_answered_even_if_it_is_invalid(venue: Venue, reject: str) -> None:
+    client = log_on(venue)
+    client.send(reject)
+    client.send(order("a"))
+    assert client.take() == ["A 1", "8 2"]
+
+
+def test_a_logon_with_the_next_expected_number_gets_the_missed_messages(venue: Venue) -> None:
+    log_on(venue).close()
+    place_elsewhere(venue, "a", "b")
+    client = log_on(venue, 2, f"{LOGON}|789=3")
+    client.send(order("c"))
+    assert client.take(11, 43, 36) == ["A 4", "8 3 11=b 43=Y", "4 4 43=Y 36=5", "8 5 11=c"]
+    client.close()
+    assert log_on(venue, 4, f"{LOGON}|789=6").take() == ["A 6"]
+
+
+def test_a_logon_that_expects_a_number_which_was_never_sent_is_refused(venue: Venue) -> None:
+    log_on(venue).close()
+    refused = log_on(venue, 2, f"{LOGON}|789=9")
+    assert (refused.take(), refused.session.closed) == ([], "invalid_logon")
+    assert log_on(venue, 1, f"{RESET}|789=9").take()[0] == "A 1"
+
+
+@pytest.mark.parametrize("has_seen_it", [False, True])
+def test_a_resend_request_that_a_gap_fill_has_skipped_is_repeated(venue: Venue, has_seen_it: bool) -> None:
+    log_on(venue).close()
+    place_elsewhere(venue, "a")
+    client = log_on(venue, 3)
+    client.send("2|7=2|16=0")
+    assert client.take(36) == ["A 3", "2 4", "8 2", "4 3 36=5"]
+    if has_seen_it:
+        client.send("4|43=Y|123=Y|36=5", 2)
+    venue.wait(4)
+    assert client.take(7) == ([] if has_seen_it else ["2 5 7=2"])
+
+
+@pytest.mark.parametrize("answers", [False, True])
+def test_a_challenged_connection_ends_unless_it_answers_a_test_request(venue: Venue, answers: bool) -> None:
+    first, backup = log_on(venue), log_on(venue, 2 + answers)
+    first.session.challenge()
+    venue.wait(3)
+    first.session.challenge()
+    assert first.take() == ["A 1", "1 2"]
+    if answers:
+        first.send("0|112=TEST")
+    venue.wait(2.5)
+    assert (first.session.closed, backup.take()) == ((None, []) if answers else ("heartbeat_timeout", ["A 3"]))
+
+
 def test_a_gap_may_hold_1000_messages(venue: Venue) -> None:
     client = log_on(venue)
     client.write(b"".join(client.encoded("0", number) for number in range(3, 3 + MAX_QUEUED)))
