@@ -207,7 +207,7 @@ async def compare_reports(venue: FixVenue, desk: Desk, feed: list[Report[Decimal
 async def ask_about_orders(orders: Session, drop_copy: Session) -> None:
     """Let the engine validate the other messages of order entry."""
     await orders.ask("H", f"11=stands 55={PAIR} 54=1", "35=8 11=stands 150=I 39=1")
-    await orders.ask("H", f"11=unknown 55={PAIR} 54=1", "35=8 11=unknown 150=I 39=8")
+    await orders.ask("H", f"11=unknown 55={PAIR} 54=1", "35=j 379=unknown 380=1")
     await orders.ask("D", f"11=stands {ORDER} 40=2 38=1 44=2000", "35=8 150=8 103=6")
     await orders.ask("D", f"11=off-tick {ORDER} 40=2 38=1 44=2000.001", "35=8 11=off-tick 150=8")
     await orders.ask("D", f"11=market {ORDER} 40=1 152=10", "35=8 11=market 150=F")

@@ -35,8 +35,8 @@ def assign_a_number_before_the_commit(patch: Patch) -> None:
 
     def write_at_once(self: MailboxOutbox, body: str, is_admin: bool = False) -> None:
         send(self, body, is_admin)
-        self.sent += 1
-        self._writer.write(body, self.sent)
+        self.written += 1
+        self._writer.write(body, self.written)
 
     patch.setattr(MailboxOutbox, "send", write_at_once)
 

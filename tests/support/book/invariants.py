@@ -52,7 +52,9 @@ def check_structure(machine: OrderBook) -> None:
 def _check_mailboxes(book: Any) -> None:
     mailboxes = book.mailboxes.by_key.values()
     for each in mailboxes:
-        assert each.size == sum(len(item) + ITEM_BYTES for item in each.items[each.dropped :])
+        for queue in each.sent_queue, each.unsent_queue:
+            assert queue.size == sum(len(item) + ITEM_BYTES for item in queue.items)
+        assert each.first_unsent == max(each.first, each.sent + 1)
         assert 1 <= each.first <= each.next_out > each.sent
     assert (book.mailboxes.size, book.has_mailboxes) == (sum(each.size for each in mailboxes), bool(mailboxes))
     flagged = {name for name, trader in book.traders.items() if trader.has_mailbox}

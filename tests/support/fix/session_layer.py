@@ -127,6 +127,7 @@ class Connection:
         self.inbox: deque[Message] = deque()
         self.batches: list[list[Command]] = []  # that were committed
         self.is_reading = True
+        self.is_flushing = True
         self.next_number = 1
         self._venue = venue
         self._uncommitted: deque[list[Command]] = deque()
@@ -136,6 +137,8 @@ class Connection:
         session, venue = self.session, self._venue
         while self in venue.connections:
             self.inbox += messages_in(self._decoder, session.take_bytes())
+            if self.is_flushing:
+                session.flushed()
             self._uncommitted += session.take_batches()
             if self._uncommitted and venue.has_leader:
                 self.batches.append(batch := self._uncommitted.popleft())

@@ -188,6 +188,8 @@ class Connection(asyncio.Protocol):
             transport.write(data)
             if transport.get_write_buffer_size() > UNSENT_BYTES:
                 session.close("not_reading")
+        if not transport.is_closing() and not transport.get_write_buffer_size():
+            session.flushed()
         self._guarded(self._submit)
         if session.closed:
             self._end(transport)

@@ -16,6 +16,7 @@ from orderbook.addons.fix.tags import MsgType, Tag, prefixes
 from orderbook.book import Append, Command, MailboxChanged, MailboxItem, MailboxPage
 
 RESERVED_NUMBERS = 10_000
+UNRECORDED_ITEMS = 500  # that a silent client may receive before the mailbox is told that they were sent
 _LOGOUT = compose(MsgType.LOGOUT)
 _DUPLICATE, _ORIGINAL_TIME, _RESEND = prefixes(Tag.POSS_DUP_FLAG, Tag.ORIG_SENDING_TIME, Tag.POSS_RESEND)
 
@@ -80,10 +81,10 @@ class Writer:
 
 
 class Outbox(ABC):
-    """``sent`` is the last number written. ``attached`` is None while an ``Attach`` has no answer, and at the end."""
+    """``written`` is the last number in the writer. ``attached`` is None during an ``Attach``, and at the end."""
 
     def __init__(self, mailbox: Mailbox, writer: Writer, submit: Callable[[Command], None]) -> None:
-        self.sent = 0
+        self.written = 0
         self.attached: MailboxChanged | None = None
         self._mailbox = mailbox
         self._writer = writer
@@ -91,13 +92,15 @@ class Outbox(ABC):
 
     def begin(self, attached: MailboxChanged, logon: str) -> None:
         self._writer.write(logon, attached.number)
-        self.attached, self.sent = attached, attached.number
+        self.attached, self.written = attached, attached.number
 
     def suspend(self) -> None:
-        """Record ``sent``, and write nothing more. A reset may follow, after which that number means another item."""
-        if self.attached is not None:
-            self._append()
-        self.attached, self.sent = None, 0
+        """Write nothing more."""
+        self.attached = None
+
+    def take_sent(self) -> int:
+        """Return the value of ``sent`` for a command that the caller submits."""
+        return 0
 
     @abstractmethod
     def send(self, body: str, is_admin: bool = False) -> None:
@@ -108,25 +111,63 @@ class Outbox(ABC):
         """Answer a ResendRequest for numbers that were sent."""
 
     def _append(self, text: str | None = None, is_admin: bool = False, skip: int = 0) -> None:
-        self._submit(Append(self._mailbox.name, self.sent, text, is_admin, skip, self._mailbox.trader))
+        self._submit(Append(self._mailbox.name, self.take_sent(), text, is_admin, skip, self._mailbox.trader))
 
 
 class MailboxOutbox(Outbox):
-    """Writes the items of a mailbox in the order of their numbers. New items wait while old ones are resent."""
+    """Writes the items of a mailbox in the order of their numbers. New items wait while old ones are resent.
+
+    The mailbox drops sent items first, and a reset does not repeat them. So an item counts as sent only when the socket
+    has taken it and all earlier ones. The *backlog* are the items before the Logon that do not count as sent yet. They
+    are written only if the client asks for them. It may not need to, because the last gateway may have failed after it
+    wrote them.
+    """
 
     def __init__(self, mailbox: Mailbox, writer: Writer, submit: Callable[[Command], None]) -> None:
         super().__init__(mailbox, writer, submit)
         self._resend = range(0)
+        self._backlog = range(0)
+        self._sent = self._recorded = 0
+
+    @property
+    def has_backlog(self) -> bool:
+        return bool(self._backlog)
 
     @property
     def wanted(self) -> int | None:
         if self.attached is None:
             return None
-        return self._resend.start if self._resend else self.sent + 1
+        return self._resend.start if self._resend else self.written + 1
 
     def begin(self, attached: MailboxChanged, logon: str) -> None:
         super().begin(attached, logon)
-        self._resend = range(0)
+        self._resend, self._backlog = range(0), range(attached.sent + 1, attached.number)
+        self._sent = self._recorded = attached.sent
+
+    def confirm(self, next_number: int) -> None:
+        """Note that the client has all messages before this number."""
+        self._backlog = range(max(self._backlog.start, next_number), self._backlog.stop)
+
+    def flushed(self) -> None:
+        """Note that the socket has taken all that was written."""
+        self._sent = self._backlog.start - 1 if self._backlog else self.written
+        if self._sent - self._recorded >= UNRECORDED_ITEMS:
+            self.record()
+
+    def take_sent(self) -> int:
+        self._recorded = self._sent
+        return self._sent
+
+    def record(self) -> None:
+        """Tell the mailbox what was sent, if no other command has done so."""
+        if self._sent > self._recorded:
+            self._append()
+
+    def forget_numbers(self) -> None:
+        """Prepare for a reset, after which the same numbers belong to other items."""
+        self.record()
+        self._backlog = range(0)
+        self.written = self._sent = self._recorded = 0
 
     def send(self, body: str, is_admin: bool = False) -> None:
         self._append(body, is_admin)
@@ -135,6 +176,7 @@ class MailboxOutbox(Outbox):
         if self._resend:
             first, last = min(first, self._resend[0]), max(last, self._resend[-1])
         self._resend = range(first, last + 1)
+        self.confirm(first)
 
     def read(self, start: int, page: MailboxPage) -> bool:
         """Write a page that was read from ``start``. Return whether unsent items were dropped."""
@@ -145,22 +187,22 @@ class MailboxOutbox(Outbox):
             return False
         if page.first > start:
             self._report_loss(start, page.first, self._writer.write)
-            self.sent = page.first - 1
+            self.written = page.first - 1
         self._write_new(page, self.attached.next_out)
         return page.first > start
 
     def _write_new(self, page: MailboxPage, renumbered_end: int) -> None:
-        writer, gap = self._writer, self.sent + 1
+        writer, gap = self._writer, self.written + 1
         for item in page.items:
             is_renumbered = item.number < renumbered_end  # by a reset; the client may have it under its old number
-            self.sent = item.number
+            self.written = item.number
             if not (item.is_admin and (is_renumbered or not item.text)):  # without a text, it is an unknown event
                 writer.fill_gap(gap, item.number)
                 writer.write(self._body(item), item.number, f"{_RESEND}Y{SOH}" if is_renumbered else "")
                 gap = item.number + 1
                 if writer.has_logged_out:
                     break
-        writer.fill_gap(gap, self.sent + 1)
+        writer.fill_gap(gap, self.written + 1)
 
     def _write_again(self, page: MailboxPage) -> None:
         writer, start, stop = self._writer, self._resend.start, self._resend.stop
@@ -175,6 +217,7 @@ class MailboxOutbox(Outbox):
                 gap = end
         writer.fill_gap(gap, end)
         self._resend = range(end, stop)
+        self.confirm(end)
 
     def _report_loss(self, first: int, end: int, write: Callable[[str, int], None]) -> None:
         """The News has the first number. The client may have queued a message with the last, and would ignore it."""
@@ -218,9 +261,9 @@ class ReservedOutbox(Outbox):
     def _flush(self) -> None:
         if self.attached is None:
             return
-        while self._waiting and self.sent + 1 < self._end and not self._writer.has_logged_out:
-            self.sent += 1
-            self._writer.write(self._waiting.popleft(), self.sent)
-        if self._end - self.sent < RESERVED_NUMBERS // 2 and not self._is_reserving:
+        while self._waiting and self.written + 1 < self._end and not self._writer.has_logged_out:
+            self.written += 1
+            self._writer.write(self._waiting.popleft(), self.written)
+        if self._end - self.written < RESERVED_NUMBERS // 2 and not self._is_reserving:
             self._is_reserving = True
             self._append(skip=RESERVED_NUMBERS)

@@ -60,6 +60,7 @@ ORDER_REJECTIONS = _codes(  # OrdRejReason
     }
 )
 CANCEL_REJECTIONS = _codes({1: "unknown_order invalid_id not_owner", 6: "duplicate_client_order_id"})  # CxlRejReason
+STATUS_REJECTIONS = _codes({1: "unknown_order invalid_id not_owner"})  # BusinessRejectReason
 # The MassCancelRejectReason 99 is never sent, because common dictionaries declare the field as one character.
 MASS_CANCEL_REJECTIONS = _codes({0: "unsupported", 1: "unknown_pair invalid_pair"})
 
@@ -125,6 +126,10 @@ def rejection(request: Request, text: str, id: str, time_ms: int, order_id: int 
         fields += [(Tag.ORIG_CL_ORD_ID, request.original_id), (Tag.ORD_STATUS, status)]
         fields += [(Tag.CXL_REJ_RESPONSE_TO, 1 if request.type == MsgType.ORDER_CANCEL_REQUEST else 2)]
         return compose(MsgType.ORDER_CANCEL_REJECT, [*fields, (Tag.CXL_REJ_REASON, 0 if is_too_late else code), *end])
+    if request.type == MsgType.ORDER_STATUS_REQUEST:  # a report needs an OrdStatus, and "rejected" may be false
+        fields = [(Tag.REF_MSG_TYPE, request.type), (Tag.BUSINESS_REJECT_REF_ID, request.client_id)]
+        fields += [(Tag.BUSINESS_REJECT_REASON, STATUS_REJECTIONS.get(reason, 0)), (Tag.TEXT, printable(text))]
+        return compose(MsgType.BUSINESS_MESSAGE_REJECT, fields)
     exec_type = _REJECTED if request.type == MsgType.NEW_ORDER_SINGLE else _EXEC_TYPES[Execution.STATUS]
     fields += [(Tag.EXEC_ID, id), (Tag.EXEC_TYPE, exec_type), (Tag.ORD_STATUS, _REJECTED)]
     fields += [(Tag.ORD_REJ_REASON, ORDER_REJECTIONS.get(reason, _OTHER)), (Tag.SYMBOL, request.symbol or "[N/A]")]

@@ -5,7 +5,7 @@ outbound message has a number that the group has committed. So another gateway c
 
 The caller reports what happens with ``received``, ``tick``, ``answered``, ``read`` and ``close``. After each call, it
 
-1. writes ``take_bytes()`` to the socket,
+1. writes ``take_bytes()`` to the socket, and calls ``flushed`` if the socket has taken all bytes so far,
 2. submits each of ``take_batches()`` whole and in order, all in one session of the group,
 3. reads the mailbox from ``wanted``, unless that is None or the socket's buffer is full,
 4. stops reading the socket while ``is_full``,
@@ -49,9 +49,11 @@ MAX_UNANSWERED = 1_000  # commands
 MAX_QUEUED = 1_000  # messages after a gap
 ASK_AGAIN_SECONDS = 1.0  # after a resend that has skipped the gateway's own ResendRequest
 GAP_SECONDS = 30.0  # without progress; the orders after a gap must not be executed much later
+BACKLOG_SECONDS = 5.0  # after a Logon, for the client's ResendRequest
 BATCH_COMMANDS = 200  # a batch ends with the message that reaches this number
 _UNSUPPORTED_MESSAGE_TYPE = 3
 _TEST_REQ_ID_BYTES = 512
+_BACKLOG_TEST = "SYNC"  # TestReqID
 _ADMIN_TABLE = Table({}, {})
 _REJECTS = (MsgType.REJECT, MsgType.BUSINESS_MESSAGE_REJECT)  # never answered, or two programs could reject forever
 
@@ -112,6 +114,7 @@ class Session:
         self._further_replies: Iterator[str | Execute] | None = None  # to the last message
         self._interval = 0
         self._is_testing = False
+        self._test_backlog_at = 0.0
         self._logout: tuple[float, str] | None = None  # its time and reason
         self._heard_at = self._answered_at = self._advanced_at = clock.monotonic()
 
@@ -125,7 +128,12 @@ class Session:
     @property
     def wanted(self) -> int | None:
         """The number from which the mailbox must be read."""
-        return self._outbox.wanted if self.is_logged_on and isinstance(self._outbox, MailboxOutbox) else None
+        return self._stored.wanted if self._stored else None
+
+    @property
+    def _stored(self) -> MailboxOutbox | None:
+        """The outbox, if the session is logged on and its messages are stored."""
+        return self._outbox if self.is_logged_on and isinstance(self._outbox, MailboxOutbox) else None
 
     @property
     def is_full(self) -> bool:
@@ -140,7 +148,14 @@ class Session:
     def take_bytes(self) -> bytes:
         return self._writer.take()
 
+    def flushed(self) -> None:
+        """Note that the socket has taken all results of ``take_bytes``. Only then do their messages count as sent."""
+        if self._stored and not self._writer.messages:
+            self._stored.flushed()
+
     def take_batches(self) -> list[list[Command]]:
+        if self.closed is not None and self._stored:
+            self._stored.record()
         batches, self._batches = self._batches, [[]]
         return batches if batches[-1] else batches[:-1]
 
@@ -232,6 +247,9 @@ class Session:
             if not self._is_testing:
                 self._is_testing = True
                 self._send_admin(MsgType.TEST_REQUEST, (Tag.TEST_REQ_ID, "TEST"))
+        elif self._stored and self._stored.has_backlog and now >= self._test_backlog_at:
+            self._test_backlog_at = now + self._interval  # a client answers only when it has all earlier messages
+            self._send_admin(MsgType.TEST_REQUEST, (Tag.TEST_REQ_ID, _BACKLOG_TEST))
         elif now - self._writer.active_at >= self._interval:
             self._send_admin(MsgType.HEARTBEAT)
 
@@ -243,6 +261,8 @@ class Session:
             return
         if self.is_logged_on:
             self._outbox.suspend()
+            if self._stored:
+                self._stored.forget_numbers()
         elif isinstance(application := self._admit(logon), str):
             self.close(application)
             return
@@ -282,10 +302,13 @@ class Session:
             return
         self._attach, self.is_logged_on, self._heard_at = None, True, self._clock.monotonic()
         self._next_in, self._queue, self._gap_end, self._ask_again_at = attached.next_in, {}, 0, None
+        self._test_backlog_at = self._heard_at + BACKLOG_SECONDS
         terms = (Tag.ENCRYPT_METHOD, 0), (Tag.HEART_BT_INT, self._interval)
         self._outbox.begin(attached, compose(MsgType.LOGON, [*terms, (Tag.RESET_SEQ_NUM_FLAG, "Y" * attach.reset)]))
         if 0 < self._next_expected < attached.number:  # such a client sends no ResendRequest
             self._outbox.resend(self._next_expected, attached.number)
+        elif self._stored:
+            self._stored.confirm(self._next_expected)
         if attach.number < self._next_in:
             return
         if attach.with_reports:
@@ -417,6 +440,8 @@ class Session:
     def _process_admin(self, message: Message) -> None:
         if message.type == MsgType.TEST_REQUEST:
             self._send_admin(MsgType.HEARTBEAT, (Tag.TEST_REQ_ID, echoed(message[Tag.TEST_REQ_ID], _TEST_REQ_ID_BYTES)))
+        elif message.type == MsgType.HEARTBEAT and message.get(Tag.TEST_REQ_ID) == _BACKLOG_TEST and self._stored:
+            self._stored.confirm(self._stored.written + 1)
         elif message.type == MsgType.RESEND_REQUEST:
             self._resend(message)
         elif message.type == MsgType.LOGOUT:
@@ -435,7 +460,7 @@ class Session:
 
     def _resend(self, request: Message) -> None:
         first = max(int(request[Tag.BEGIN_SEQ_NO]), 1)
-        last = min(int(request[Tag.END_SEQ_NO]) or self._outbox.sent, self._outbox.sent)
+        last = min(int(request[Tag.END_SEQ_NO]) or self._outbox.written, self._outbox.written)
         if first <= last:
             self._outbox.resend(first, last)
             if self._queue:  # some engines discard all messages after a gap, and so have not seen the gateway's request
@@ -472,8 +497,8 @@ class Session:
                 self._deliver(next_in, reply.request, reply.command)
 
     def _deliver(self, next_in: int, request: str = "", command: Command | None = None) -> None:
-        mailbox = self._application
-        self._submit(Deliver(mailbox.name, self._outbox.sent, self._next_in, next_in, request, command, mailbox.trader))
+        mailbox, sent = self._application, self._outbox.take_sent()
+        self._submit(Deliver(mailbox.name, sent, self._next_in, next_in, request, command, mailbox.trader))
         self._next_in, self._advanced_at, self._ask_again_at = next_in, self._heard_at, None
 
     def _send_admin(self, type: str, *fields: tuple[int, object]) -> None:

@@ -297,7 +297,7 @@ class AmendOrder(Command):
     quantity: Annotated[Lots[int] | None, About("the new total, including what is already filled")] = None
     trader: _Trader = ""
     only_reduce: Annotated[bool, About("reject the change unless it lowers the quantity and keeps the price")] = False
-    client_order_id: Annotated[ClientOrderId, About("replaces that of the order, which is free at once")] = ""
+    client_order_id: Annotated[ClientOrderId, About("replaces that of the order, which stays reserved")] = ""
     pair: Annotated[PairName, About("reject the change unless the order has this pair")] = ""
     revision: _PresentRevision = 0
     side: Annotated[Side | None, About("reject the change unless the order has this side")] = None

@@ -551,7 +551,7 @@ class TakeoverResumed(BaseEvent):
 class MailboxChanged(BaseEvent):
     """The numbers of a mailbox after a command for it, and before the command that this delivers.
 
-    ``number`` is that of the item that it has appended, or 0.
+    ``number`` is that of the item that it has appended, or 0. ``sent`` is the last item that an owner has passed on.
     """
 
     kind = EventKind.MAILBOX_CHANGED
@@ -561,6 +561,7 @@ class MailboxChanged(BaseEvent):
     number: int
     next_in: int
     next_out: int
+    sent: int
 
 
 @dataclass(slots=True)

@@ -17,6 +17,7 @@ from raftgroup.state_machine import RawEvent
 
 PAGE_ITEMS = 1000
 ITEM_HEAD = Struct(">q?IqIqBqH")  # log time, is admin, the two triples of ``pack_event_item``, bytes of text
+_IS_ADMIN_AT = 8
 
 Triple = tuple[int, int, int]
 NO_ORDER = (0, 0, 0)
@@ -61,6 +62,7 @@ class MailboxItem(NamedTuple):
     The text of an event is the ``request`` that it answers, or empty. If it rejects a cancel or an amend, the last
     three fields describe the named order, provided that the book has it.
 
+    An admin item that was sent is no longer stored, and has neither its time nor its text.
     An event that only a later version knows keeps its number, and becomes an empty text with ``is_admin``.
     """
 
@@ -97,6 +99,10 @@ def pack_event_item(
 ) -> bytes:
     """``identity`` is (recovery, log index, ordinal), and ``order`` is (id, status, filled)."""
     return ITEM_HEAD.pack(time_ms, False, *identity, *order, len(request)) + request + event
+
+
+def is_admin_item(data: bytes) -> bool:
+    return data[_IS_ADMIN_AT] != 0
 
 
 def unpack_item(number: int, data: bytes) -> tuple[MailboxItem, RawEvent | None, tuple[int, int]]:

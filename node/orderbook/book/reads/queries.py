@@ -384,7 +384,6 @@ def _mailbox_page(book: Book, query: MailboxItems) -> MailboxPage | None:
     if mailbox is None:
         return None
     start = max(query.start, mailbox.first)
-    at = mailbox.dropped + start - mailbox.first
-    packed = mailbox.items[at : at + PAGE_ITEMS]
+    packed = mailbox.read(start, PAGE_ITEMS)
     items = packed if isinstance(query, PackedItems) else [typed_item(*each) for each in enumerate(packed, start)]
     return MailboxPage(items, mailbox.first, mailbox.next_out, mailbox.attached_index)

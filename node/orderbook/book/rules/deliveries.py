@@ -12,6 +12,7 @@ from orderbook.book.messages import command_fields as at
 from orderbook.book.messages import constants as c
 from orderbook.book.messages.mailbox_items import NO_ORDER, Triple, pack_event_item, pack_text_item
 from orderbook.book.rules.order_reader import is_client_order_id
+from orderbook.book.rules.rates import count_without_debt
 from orderbook.book.state.book import Book
 from orderbook.book.state.command_reader import ABSENT, NO, YES, CommandReader
 from orderbook.book.state.mailboxes import Mailbox
@@ -39,11 +40,13 @@ def run_mailbox_command(book: Book, operation: int, command: CommandReader, trad
         return c.NOT_ATTACHED
     if sent < 0:
         return c.MALFORMED
-    sent = min(sent, mailbox.next_out - 1)
-    reason = _deliver(book, command, mailbox) if operation == c.DELIVER else _append(book, command, mailbox)
-    if reason == c.OK and sent > mailbox.sent:
-        mailbox.sent = sent
-    return reason
+    return _deliver(book, command, mailbox) if operation == c.DELIVER else _append(book, command, mailbox)
+
+
+def _record_sent(book: Book, command: CommandReader, mailbox: Mailbox) -> None:
+    sent = min(command.field(at.MAILBOX_SENT), mailbox.next_out - 1)
+    if sent > mailbox.sent:
+        book.mailboxes.mark_sent(mailbox, sent, book.batch.log_index)
 
 
 def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: str, name: str) -> int:
@@ -92,6 +95,7 @@ def _deliver(book: Book, command: CommandReader, mailbox: Mailbox) -> int:
         return book.explain(c.MALFORMED, "a mailbox without reports cannot deliver commands")
     if number != mailbox.next_in:
         return book.explain(c.WRONG_NUMBER, f"the next number is {mailbox.next_in}")
+    _record_sent(book, command, mailbox)
     mailbox.next_in = following
     return _changed(book, mailbox, 0)
 
@@ -102,16 +106,20 @@ def _append(book: Book, command: CommandReader, mailbox: Mailbox) -> int:
     most = 0 if mailbox.with_reports else c.MAX_SKIP
     if not command.ends_at(at.APPEND_SKIP) or not is_valid or is_admin not in _FLAGS or not 0 <= skip <= most:
         return c.MALFORMED
+    _record_sent(book, command, mailbox)
     number = 0
     if text is not None:
         number = mailbox.next_out
         book.mailboxes.extend(mailbox, [pack_text_item(book.now, text.encode(), is_admin == YES)])
+        if is_admin == NO and mailbox.with_reports:
+            count_without_debt(book, book.trader_named(mailbox.trader))
     mailbox.next_out += skip
     return _changed(book, mailbox, number)
 
 
 def _changed(book: Book, mailbox: Mailbox, number: int) -> int:
-    book.events.write(c.MAILBOX_CHANGED, mailbox.trader, mailbox.name, number, mailbox.next_in, mailbox.next_out)
+    trader, name = mailbox.trader, mailbox.name
+    book.events.write(c.MAILBOX_CHANGED, trader, name, number, mailbox.next_in, mailbox.next_out, mailbox.sent)
     return c.OK
 
 

@@ -91,7 +91,7 @@ def _drop_in_turn(book: Book, newest: TraderState) -> None:
 
 def _reserve_ids(book: Book, order: LiveOrder, details: Details) -> None:
     trader, until = order.trader, book.elapsed + c.RESERVED_MS
-    if details.client_order_id and not details.is_delivered:
+    if details.client_order_id:
         reserve(book, trader, details.digest, order.number, until)
     if details.client_list_id:
         order.claim(details.client_list_id)
@@ -114,8 +114,9 @@ def end_reservations(book: Book, most: i64) -> None:
         book.forget_idle(trader)
 
 
-def replace_id(order: LiveOrder, details: Details, name: str) -> None:
-    """Give an open order another client order id. The caller must update its hash."""
+def replace_id(book: Book, order: LiveOrder, details: Details, name: str) -> None:
+    """Give an open order another client order id, and reserve the old one. The caller must update the order's hash."""
+    reserve(book, order.trader, details.digest, order.number, book.elapsed + c.RESERVED_MS)
     _free_id(order, details.client_order_id)
     details.client_order_id, details.digest = name, order.trader.digest_of(name)
     order.seal()

@@ -61,8 +61,10 @@ def _check_client_order_id(book: Book, order: LiveOrder) -> i64:
         return c.DUPLICATE_CLIENT_ORDER_ID
     if details.client_order_id and _is_taken(book, trader, details.client_order_id, details.digest):
         return c.DUPLICATE_CLIENT_ORDER_ID
-    if details.is_delivered:
-        return c.OK
+    return _check_may_reserve(book, trader)
+
+
+def _check_may_reserve(book: Book, trader: TraderState) -> i64:
     own = trader.reserved * c.RESERVED_BYTES
     is_admitted = book.reserved.admits(trader, book.capacity) and _may_grow(book, trader, own)
     return c.OK if is_admitted else c.TOO_MANY_CLIENT_ORDER_IDS
@@ -78,7 +80,9 @@ def check_new_id(book: Book, order: LiveOrder, name: str) -> i64:
         return c.NOT_AMENDABLE
     if not is_client_order_id(name):
         return c.INVALID_CLIENT_ORDER_ID
-    return c.DUPLICATE_CLIENT_ORDER_ID if _is_taken(book, order.trader, name, order.trader.digest_of(name)) else c.OK
+    if _is_taken(book, order.trader, name, order.trader.digest_of(name)):
+        return c.DUPLICATE_CLIENT_ORDER_ID
+    return _check_may_reserve(book, order.trader)
 
 
 def _is_taken(book: Book, trader: TraderState, name: str, digest: tuple[i64, i64]) -> bool:

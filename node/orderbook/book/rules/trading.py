@@ -358,6 +358,8 @@ def report_order(book: Book, command: CommandReader) -> i64:
     order = _known_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER if could_search else c.SEARCH_LIMIT_EXCEEDED
+    if book.events.is_delivering:  # a mailbox stores the answer
+        count_without_debt(book, order.trader)
     book.events.report_status(order)
     return c.OK
 
@@ -391,7 +393,7 @@ def amend(book: Book, command: CommandReader) -> i64:
     if reason == c.OK:
         new_id = command.text(at.AMEND_CLIENT_ORDER_ID)
         if new_id is not None:
-            replace_id(order, book.details_of(order), new_id)
+            replace_id(book, order, book.details_of(order), new_id)
         _change(book, order, price, quantity)
     return reason
 

@@ -25,7 +25,7 @@ k    kept orders, by trader in turn
 r    reservations: trader, the halves of the digest, order id, end
 c    mass cancels: ["p", pair], ["s", session], ["t", trader, again, id of the next order, last arrival to cancel,
      reason], each followed by its ["m", pair, last arrival to cancel]
-x    a mailbox and its first items, or further items of it; see ``mailboxes``
+x    a mailbox, or a run of its items; see ``mailboxes``
 e    once, without rows: the number of open orders
 ===  ================================================================================================================
 

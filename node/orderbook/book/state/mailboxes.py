@@ -1,35 +1,49 @@
 """Mailboxes: the numbers and the newest outbound messages of sessions that must outlive a gateway.
 
 This module has their state. ``messages.mailbox_items`` has the bytes of an item, and docs/reference/mailboxes.md has
-the rules. An item does not contain its number. The last item has the number before ``next_out``, so a reset renumbers
-all items by changing ``next_out``.
+the rules. A mailbox has two queues:
+
+- The *unsent* items are consecutive and do not contain their numbers. The last one has the number before ``next_out``,
+  so a reset renumbers them all by changing ``next_out``.
+- The *sent* items are kept for resends. Admin items are left out, so each of the others begins with its number.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
+from collections import Counter, deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from hashlib import blake2b
+from heapq import heapify, heappop, heapreplace
+from itertools import islice
+from struct import Struct
 from typing import Any
 from zlib import crc32
 
 import msgpack
 
 from orderbook.book.messages import constants as c
-from orderbook.book.messages.mailbox_items import ITEM_HEAD
+from orderbook.book.messages.mailbox_items import ITEM_HEAD, is_admin_item, pack_text_item
 from orderbook.book.state.state_hash import HASH_MASK
 
 _CHUNK_BYTES = 56 << 10
-_SPARE_SLOTS = 100
-_WEIGHT_IF_SENT = 16  # of a mailbox for ``trim``, if its oldest item was sent
+_SENT_HEAD = Struct(">QQ")  # the number, and the log index at which the item became sent; the bytes sort by the number
+_LEFT_OUT = pack_text_item(0, b"", is_admin=True)  # a reader gets this for an admin item that was sent
 
 Key = tuple[str, str]  # trader, name
 
 
 @dataclass(slots=True, eq=False)
-class Mailbox:
-    """The first ``dropped`` elements of ``items`` are empty. Removing them at once would move all the others."""
+class Queue:
+    """Items, oldest first. ``size`` is the memory that is counted for them."""
 
+    items: deque[bytes] = field(default_factory=deque)
+    size: int = 0
+
+
+@dataclass(slots=True, eq=False)
+class Mailbox:
     trader: str
     name: str
     with_reports: bool
@@ -37,23 +51,43 @@ class Mailbox:
     next_in: int = 1
     next_out: int = 1
     sent: int = 0
+    dropped: int = 0  # the number of the last item that was dropped for lack of memory
     owner: int = 0  # the id of a session
     attached_index: int = 0
     chain: int = 0  # a checksum of all items that were ever kept
-    size: int = 0
-    dropped: int = 0
-    items: list[bytes] = field(default_factory=list)
+    sent_queue: Queue = field(default_factory=Queue)
+    unsent_queue: Queue = field(default_factory=Queue)
 
     @property
     def first(self) -> int:
-        return self.next_out - (len(self.items) - self.dropped)
+        return self.dropped + 1 if self.with_reports else self.next_out
+
+    @property
+    def first_unsent(self) -> int:
+        return self.next_out - len(self.unsent_queue.items)
+
+    @property
+    def size(self) -> int:
+        return self.sent_queue.size + self.unsent_queue.size
+
+    def read(self, start: int, most: int) -> list[bytes]:
+        """Return consecutive items from the number ``start`` on, which must not be below ``first``."""
+        end, first_unsent = min(start + most, self.next_out), self.first_unsent
+        items = [_LEFT_OUT] * (min(end, first_unsent) - start)
+        if items:
+            sent = self.sent_queue.items
+            at = bisect_left(sent, _SENT_HEAD.pack(start, 0))
+            for entry in islice(sent, at, bisect_left(sent, _SENT_HEAD.pack(end, 0))):
+                items[_SENT_HEAD.unpack_from(entry)[0] - start] = entry[_SENT_HEAD.size :]
+        unsent = self.unsent_queue.items
+        return items + [unsent[number - first_unsent] for number in range(max(start, first_unsent), end)]
 
     def needs_reset(self, recovery: int) -> bool:
         return recovery != self.recovery or max(self.next_in, self.next_out) > c.MAX_MAILBOX_NUMBER
 
     def row(self) -> tuple[Any, ...]:
-        numbers = (self.recovery, self.next_in, self.next_out, self.sent, self.owner, self.attached_index, self.chain)
-        return (self.trader, self.name, self.with_reports, *numbers)
+        numbers = (self.recovery, self.next_in, self.next_out, self.sent, self.dropped)
+        return (self.trader, self.name, self.with_reports, *numbers, self.owner, self.attached_index, self.chain)
 
 
 class MailboxTable:
@@ -105,9 +139,19 @@ class MailboxTable:
     def extend(self, mailbox: Mailbox, items: list[bytes]) -> None:
         mailbox.next_out += len(items)
         if mailbox.with_reports:
-            mailbox.items += items
-            self._count(mailbox, items)
+            self._push(mailbox.unsent_queue, items)
+            mailbox.chain = crc32(b"".join(items), mailbox.chain)
             self.changed.add((mailbox.trader, mailbox.name))
+
+    def mark_sent(self, mailbox: Mailbox, sent: int, log_index: int) -> None:
+        """Record that the items up to the number ``sent`` were sent, and free the admin items among them."""
+        mailbox.sent = sent
+        kept = []
+        for number in range(mailbox.first_unsent, sent + 1):
+            item = self._pop(mailbox.unsent_queue)
+            if not is_admin_item(item):
+                kept.append(_SENT_HEAD.pack(number, log_index) + item)
+        self._push(mailbox.sent_queue, kept)
 
     def reset(self, mailbox: Mailbox, item: bytes) -> None:
         """Give ``item`` the number 1, and the unsent items those from 2.
@@ -115,84 +159,110 @@ class MailboxTable:
         Kept items must be consecutive. So if some of the unsent ones were dropped, ``item`` is dropped too.
         """
         unsent = mailbox.next_out - 1 - mailbox.sent if mailbox.with_reports else 0
-        self._drop(mailbox, mailbox.sent + 1 - mailbox.first)
-        mailbox.next_out, mailbox.sent = unsent + 2, 0
-        if mailbox.with_reports and mailbox.first == 2:
-            if not mailbox.dropped:  # slots for many resets, because this moves all items
-                mailbox.items[:0], mailbox.dropped = [b""] * _SPARE_SLOTS, _SPARE_SLOTS
-            mailbox.dropped -= 1
-            mailbox.items[mailbox.dropped] = item
-            self._count(mailbox, [item])
+        missing = unsent - len(mailbox.unsent_queue.items)
+        self._drop_all_sent(mailbox)
+        mailbox.next_out, mailbox.sent, mailbox.dropped = unsent + 2, 0, missing + 1 if missing else 0
+        if mailbox.with_reports and not missing:
+            self._push(mailbox.unsent_queue, [item])
+            mailbox.unsent_queue.items.rotate(1)
 
     def trim(self, capacity: int) -> None:
-        """While all items take more than a quarter of ``capacity``, drop the oldest ones of the largest mailbox.
+        """Drop items while all of them take more than a quarter of ``capacity``.
 
-        Sent items go first, so that a burst of reports reaches its owner. They don't go entirely, because a resend may
-        need them, and a mailbox that is never read could displace all of them.
+        Sent items go first, because most of them have arrived. They keep a quarter of the room, because a resend may
+        need them, and a mailbox that is never read would otherwise displace all of them.
         """
-        left = c.MAILBOX_TRIMS_PER_BATCH
-        while self.size > capacity >> 2 and left:
-            largest = max(self.by_key.values(), key=_weighted_size)
-            first, sent_items = largest.first, largest.sent + 1 - largest.first
-            if sent_items > 0:
-                self._drop(largest, min(sent_items, c.ITEMS_PER_TRIM))
+        room = capacity >> 2
+        for _ in range(c.MAILBOX_TRIMS_PER_BATCH):
+            if self.size <= room:
+                return
+            if 4 * sum(mailbox.unsent_queue.size for mailbox in self.by_key.values()) > 3 * room:
+                self._drop_unsent(max(self.by_key.values(), key=lambda mailbox: mailbox.unsent_queue.size))
             else:
-                self._drop(largest, c.ITEMS_PER_TRIM)
-                self.unsent_dropped += largest.first - first
-            left -= 1
+                self._drop_oldest_sent(self._losers_of_sent_items())
 
-    def _count(self, mailbox: Mailbox, items: list[bytes]) -> None:
-        data = b"".join(items)
-        size = len(data) + len(items) * c.ITEM_BYTES
-        mailbox.chain = crc32(data, mailbox.chain)
-        mailbox.size += size
+    def _losers_of_sent_items(self) -> list[Mailbox]:
+        """Return all mailboxes with sent items, or only those of a trader that has more than half of these items."""
+        mailboxes = [mailbox for mailbox in self.by_key.values() if mailbox.sent_queue.items]
+        sizes: Counter[str] = Counter()
+        for mailbox in mailboxes:
+            sizes[mailbox.trader] += mailbox.sent_queue.size
+        [(trader, size)] = sizes.most_common(1)
+        return [each for each in mailboxes if each.trader == trader] if 2 * size > sizes.total() else mailboxes
+
+    def _drop_oldest_sent(self, mailboxes: list[Mailbox]) -> None:
+        heap = [(_sent_at(mailbox), position) for position, mailbox in enumerate(mailboxes)]
+        heapify(heap)
+        for _ in range(c.ITEMS_PER_TRIM):
+            if not heap:
+                return
+            _, position = heap[0]
+            mailbox = mailboxes[position]
+            mailbox.dropped, _ = _SENT_HEAD.unpack_from(self._pop(mailbox.sent_queue))
+            if mailbox.sent_queue.items:
+                heapreplace(heap, (_sent_at(mailbox), position))
+            else:
+                heappop(heap)
+
+    def _drop_unsent(self, mailbox: Mailbox) -> None:
+        """The sent items go too, because a mailbox has all of its messages from ``first`` on."""
+        self._drop_all_sent(mailbox)
+        for _ in range(min(c.ITEMS_PER_TRIM, len(mailbox.unsent_queue.items))):
+            self._pop(mailbox.unsent_queue)
+            self.unsent_dropped += 1
+        mailbox.dropped = mailbox.first_unsent - 1
+
+    def _drop_all_sent(self, mailbox: Mailbox) -> None:
+        self.size -= mailbox.sent_queue.size
+        mailbox.sent_queue = Queue()
+
+    def _push(self, queue: Queue, items: list[bytes]) -> None:
+        size = sum(map(len, items)) + len(items) * c.ITEM_BYTES
+        queue.items += items
+        queue.size += size
         self.size += size
 
-    def _drop(self, mailbox: Mailbox, count: int) -> None:
-        items, start = mailbox.items, mailbox.dropped
-        gone = items[start : start + max(count, 0)]
-        size = sum(map(len, gone)) + len(gone) * c.ITEM_BYTES
-        mailbox.size -= size
-        self.size -= size
-        mailbox.dropped += len(gone)
-        items[start : mailbox.dropped] = [b""] * len(gone)
-        if 2 * mailbox.dropped >= len(items):
-            del items[: mailbox.dropped]
-            mailbox.dropped = 0
+    def _pop(self, queue: Queue) -> bytes:
+        item = queue.items.popleft()
+        queue.size -= len(item) + c.ITEM_BYTES
+        self.size -= len(item) + c.ITEM_BYTES
+        return item
 
     def state_hash(self) -> int:
         """Return the part of the state hash."""
-        rows = [(*mailbox.row(), mailbox.first, mailbox.size) for mailbox in self.by_key.values()]
+        rows = [(*mailbox.row(), mailbox.first_unsent, mailbox.size) for mailbox in self.by_key.values()]
         return int.from_bytes(blake2b(msgpack.packb(rows), digest_size=8).digest()) & HASH_MASK
 
     def chunks(self) -> Iterator[list[Any]]:
-        """Yield the rows for a snapshot: a mailbox, and then runs of its items."""
+        """Yield the rows for a snapshot: a mailbox, and then runs of its items. A run begins with "is sent"."""
         for mailbox in self.by_key.values():
-            rows: list[Any] = [mailbox.row()]
-            size = 0
-            for item in mailbox.items[mailbox.dropped :]:
-                if size > _CHUNK_BYTES:
-                    yield rows
-                    rows, size = [], 0
-                rows.append(item)
-                size += len(item) + 3
-            yield rows
+            yield [mailbox.row()]
+            for is_sent, queue in (True, mailbox.sent_queue), (False, mailbox.unsent_queue):
+                run: list[bytes] = []
+                size = 0
+                for item in queue.items:
+                    if size > _CHUNK_BYTES:
+                        yield [is_sent, *run]
+                        run, size = [], 0
+                    run.append(item)
+                    size += len(item) + 3
+                if run:
+                    yield [is_sent, *run]
 
     def load(self, rows: list[Any]) -> str:
         """Add the next result of ``chunks``, and return the name of its trader. Raises ValueError."""
-        first, *others = rows
-        if type(first) is not bytes:
+        first, *items = rows
+        if type(first) is not bool:
             self.add(Mailbox(*first))
-            rows = others
         mailbox = next(reversed(self.by_key.values()), None)
-        if mailbox is None or not all(type(item) is bytes and len(item) >= ITEM_HEAD.size for item in rows):
+        least = ITEM_HEAD.size + (_SENT_HEAD.size if first is True else 0)
+        if mailbox is None or not all(type(item) is bytes and len(item) >= least for item in items):
             raise ValueError("the snapshot of the book has an invalid item of a mailbox")
-        size = sum(map(len, rows)) + len(rows) * c.ITEM_BYTES
-        mailbox.items += rows
-        mailbox.size += size
-        self.size += size
+        self._push(mailbox.sent_queue if first is True else mailbox.unsent_queue, items)
         return mailbox.trader
 
 
-def _weighted_size(mailbox: Mailbox) -> int:
-    return mailbox.size * _WEIGHT_IF_SENT if mailbox.first <= mailbox.sent else mailbox.size
+def _sent_at(mailbox: Mailbox) -> int:
+    """Return the log index at which the oldest sent item became sent. Unlike the log's time, it never goes back."""
+    log_index: int = _SENT_HEAD.unpack_from(mailbox.sent_queue.items[0])[1]
+    return log_index

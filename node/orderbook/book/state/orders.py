@@ -322,15 +322,14 @@ class Details:
     """The fields that most orders do not need. An order has execution reports if it has details. 0 means none."""
 
     __slots__ = (
-        "client_list_id", "client_order_id", "digest", "display", "fee", "funds", "hidden", "is_delivered", "linked_id",
-        "partner", "reuses_id", "serial", "terms_hash", "trigger", "worst_price",
+        "client_list_id", "client_order_id", "digest", "display", "fee", "funds", "hidden", "linked_id", "partner",
+        "reuses_id", "serial", "terms_hash", "trigger", "worst_price",
     )  # fmt: skip
 
     def __init__(self) -> None:
         # Terms. An amend can change the client order id, and the others never change.
         self.client_order_id = ""
         self.digest: tuple[i64, i64] = (0, 0)  # of that id
-        self.is_delivered = False  # through a mailbox, whose numbers replace the reservation of that id
         self.reuses_id = False  # a kept order may have that id too
         self.client_list_id = ""
         self.display: i64 = 0
@@ -354,8 +353,8 @@ class Details:
         if trigger is not None:  # ``Stops`` hashes prices that move
             terms += [int(trigger.take_profit), trigger.ticks, trigger.points, trigger.activation]
             terms.append(0 if trigger.is_trailing() else int(trigger.price))
-        if self.is_delivered or self.reuses_id:
-            terms += [int(self.is_delivered), int(self.reuses_id)]
+        if self.reuses_id:
+            terms.append(1)
         if self.client_order_id or any(terms):
             high, _ = self.digest
             self.terms_hash = stir(mix_integers(terms), high)

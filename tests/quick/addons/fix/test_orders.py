@@ -257,7 +257,7 @@ def test_a_mass_cancel_is_answered_and_each_order_gets_a_report(desk: Desk) -> N
 
 def test_the_status_of_one_order_and_of_all(desk: Desk) -> None:
     desk.ask("AF|584=m|585=7", "8|150=I|39=8|584=m|911=0|912=Y|55=[N/A]|54=7")
-    desk.ask(f"H|11=a|{BUY}|790=s", f"8|11=a|150=I|39=8|103=5|790=s|{BUY}")
+    desk.ask(f"H|11=a|{BUY}|790=s", "j|372=H|379=a|380=1|58=unknown_order")
     desk.ask(LIMIT, "8|150=0")
     desk.ask(LIMIT.replace("11=a", "11=b"), "8|150=0")
     desk.market.do(HaltPair("ETH/USDC"))

@@ -3,7 +3,7 @@
 import pytest
 
 from orderbook.addons.fix.codec import compose
-from orderbook.addons.fix.outbound import RESERVED_NUMBERS
+from orderbook.addons.fix.outbound import RESERVED_NUMBERS, UNRECORDED_ITEMS
 from orderbook.addons.fix.session import BATCH_COMMANDS, MAX_QUEUED, MAX_UNANSWERED, Execute
 from orderbook.book import Deliver, Mailboxes, Order, PlaceOrder, ReportOrder, Side
 from support.fix.session_layer import PAIR, Connection, Orders, Venue
@@ -54,6 +54,59 @@ def test_the_next_connection_continues_with_both_numbers_and_resends_what_was_mi
     second.send(order("b").replace("D", "D|43=Y|122=NOW"), 3)
     second.send(order("c"), 6)
     assert second.take(11) == ["8 5 11=b", "8 6 11=c"]
+
+
+def recorded_as_sent(venue: Venue) -> int:
+    return venue.book.query(Mailboxes())[0].sent
+
+
+def log_on_with_a_backlog(venue: Venue) -> Connection:
+    """The reports 2 to 4 wait in the mailbox."""
+    log_on(venue).close()
+    place_elsewhere(venue, "a", "b", "c")
+    client = log_on(venue, 2)
+    client.send("0")
+    assert (client.take(), recorded_as_sent(venue)) == (["A 5"], 1)
+    return client
+
+
+def test_a_backlog_counts_as_sent_as_far_as_it_was_resent(venue: Venue) -> None:
+    client = log_on_with_a_backlog(venue)
+    client.send("2|7=2|16=3")
+    client.send("0")
+    assert recorded_as_sent(venue) == 3
+    client.send("2|7=4|16=0")
+    client.close()
+    assert recorded_as_sent(venue) == 5
+
+
+def test_a_client_that_does_not_ask_for_its_backlog_confirms_it_with_a_heartbeat(venue: Venue) -> None:
+    client = log_on_with_a_backlog(venue)
+    venue.wait(6)
+    assert client.take(112) == ["1 6 112=SYNC"]
+    client.send("0|112=SYNC")
+    client.close()
+    assert recorded_as_sent(venue) == 6
+
+
+def test_a_reset_repeats_a_backlog_that_was_never_asked_for(venue: Venue) -> None:
+    log_on_with_a_backlog(venue).close()
+    assert log_on(venue, 1, RESET).take(11) == ["A 1", "8 2 11=a", "8 3 11=b", "8 4 11=c", "4 5"]
+
+
+def test_a_report_that_the_socket_has_not_taken_does_not_count_as_sent(venue: Venue) -> None:
+    client = log_on(venue)
+    client.send(order("taken"))
+    client.is_flushing = False
+    client.send(order("buffered"))
+    client.close()
+    assert recorded_as_sent(venue) == 2
+
+
+def test_what_a_silent_client_receives_is_recorded_as_sent(venue: Venue) -> None:
+    client = log_on(venue)
+    place_elsewhere(venue, *(f"o{number}" for number in range(UNRECORDED_ITEMS)))
+    assert len(client.take()) == recorded_as_sent(venue) == UNRECORDED_ITEMS + 1
 
 
 def test_new_items_wait_for_a_resend(venue: Venue) -> None:
@@ -225,7 +278,8 @@ def test_input_waits_for_answers_and_no_message_is_split_over_batches(venue: Ven
     assert client.session.is_full and client.session.unanswered == MAX_UNANSWERED + 1
     venue.has_leader = True
     assert len(client.take()) == 701 and not client.session.is_full
-    assert len(client.batches) > 5 and all(type(batch[0]) is Deliver for batch in client.batches[1:])
+    *batches, [record] = client.batches[1:]
+    assert len(batches) > 5 and all(type(batch[0]) is Deliver for batch in batches) and record.text is None
 
 
 def test_later_messages_wait_for_a_deferred_one_whose_commands_use_one_number() -> None:

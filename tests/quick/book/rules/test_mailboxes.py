@@ -15,6 +15,7 @@ from orderbook.book import (
     CancelOrder,
     Command,
     CommandResult,
+    Configure,
     Deliver,
     DropMailbox,
     Mailboxes,
@@ -29,7 +30,7 @@ from orderbook.book import (
     Traders,
     encode_commands,
 )
-from orderbook.book.messages.constants import MAX_MAILBOX_NUMBER, MAX_MAILBOXES
+from orderbook.book.messages.constants import MAX_MAILBOX_NUMBER, MAX_MAILBOXES, RESERVED_MS
 from orderbook.book.messages.raw_events import public
 from support.book.market import PAIR, Market, RestartingMarket, order
 
@@ -89,7 +90,7 @@ def market() -> Market:
 @pytest.fixture
 def desk(market: Market) -> Desk:
     desk = Desk(market)
-    assert desk.attach() == "1 2 2"  # the item's number, next_in and next_out
+    assert desk.attach() == "1 2 2 0"  # the item's number, next_in, next_out and sent
     return desk
 
 
@@ -164,7 +165,7 @@ def test_a_number_is_executed_once_and_only_for_the_owner(desk: Desk) -> None:
     assert desk.append("x") == ["rejected 0 not_attached"]
     assert other.attach(3, with_reports=False) == "mailbox_differs"
     assert other.attach(2) == "number_too_low"
-    assert other.attach(7) == "4 3 5"  # the messages from 3 on are still expected
+    assert other.attach(7) == "4 3 5 0"  # the messages from 3 on are still expected
     assert [line.split()[1] for line in desk.lines()[:2]] == ["new", "ended"]
 
 
@@ -173,7 +174,7 @@ def test_a_reset_keeps_the_unsent_items(desk: Desk) -> None:
         desk.append(text, sent=2)
     desk.append(None, sent=1)
     assert desk.attach(5, reset=True) == "wrong_number"
-    assert desk.attach(reset=True) == "1 2 4"
+    assert desk.attach(reset=True) == "1 2 4 0"
     assert [(item.number, item.is_admin, item.text) for item in desk.items()] == [
         (1, True, ""),
         (2, False, "b"),
@@ -188,7 +189,7 @@ def test_a_takeover_or_a_large_number_requires_a_reset(desk: Desk) -> None:
     desk.market.take_over(predecessors=2)
     desk.market.close_session(1, cancel=True)
     assert (desk.view.needs_reset, desk.attach(3)) == (True, "reset_required")
-    assert desk.attach(reset=True) == "1 2 5"
+    assert desk.attach(reset=True) == "1 2 5 0"
     assert [item.recovery for item in desk.items(3)] == [0, 2]
     desk.do(Deliver("DESK", 0, 2, MAX_MAILBOX_NUMBER + 1, trader="bob"))
     assert desk.attach(MAX_MAILBOX_NUMBER + 1) == "reset_required"
@@ -197,12 +198,12 @@ def test_a_takeover_or_a_large_number_requires_a_reset(desk: Desk) -> None:
 def test_only_a_mailbox_without_reports_skips_numbers_and_only_others_deliver_commands(desk: Desk) -> None:
     prices = Desk(desk.market, "PRICES")
     prices.attach(with_reports=False)
-    assert prices.append("x", skip=10_000) == ["mailbox_changed bob PRICES 2 2 10003"]
+    assert prices.append("x", skip=10_000) == ["mailbox_changed bob PRICES 2 2 10003 0"]
     assert prices.append(None, skip=10_001) == desk.append(None, skip=1) == ["rejected 0 malformed"]
     assert (
         desk.append("é" * 513) == prices.do(Deliver("PRICES", 0, 2, 3, "", bid(1), "bob")) == ["rejected 0 malformed"]
     )
-    assert prices.attach(with_reports=False, reset=True) == "1 2 2"
+    assert prices.attach(with_reports=False, reset=True) == "1 2 2 0"
 
 
 def test_the_largest_mailbox_loses_its_oldest_items_when_the_memory_is_full(desk: Desk) -> None:
@@ -213,21 +214,74 @@ def test_the_largest_mailbox_loses_its_oldest_items_when_the_memory_is_full(desk
     assert (desk.view.first, desk.view.next_out, small.view.first) == (131, 252, 1)
     assert desk.view.bytes + small.view.bytes == market.machine.statistics().mailbox_bytes <= 200_000
     assert max(map(len, market.machine.snapshot())) <= 64 << 10
-    assert desk.attach(reset=True) == "1 2 223"
+    assert desk.attach(reset=True) == "1 2 223 0"
     assert (desk.view.first, desk.items()[0].number) == (102, 102)  # the reader still sees that items are missing
 
 
-def test_a_burst_of_unsent_items_displaces_most_sent_items_of_others_first(desk: Desk) -> None:
-    market, other = desk.market, Desk(desk.market, trader="alice")
-    other.attach()
-    market.context.machine_bytes = 4 * 2_000_000
-    other.do(*[Append("DESK", sent, "x" * 1000, trader="alice") for sent in range(1, 1000)])
-    other.do(*[Append("DESK", sent, "x" * 1000, trader="alice") for sent in range(1000, 1700)])
-    for _ in range(3):
-        desk.do(*[Append("DESK", 0, "x" * 1000, trader="bob")] * 500)
-    assert (desk.view.first, market.machine.statistics().unsent_items_dropped) == (1, 0)
-    desk.do(*[Append("DESK", 0, "x" * 1000, trader="bob")] * 500)
-    assert desk.view.first > 1 and other.items()
+def fill(desk: Desk, count: int, *, is_sent: bool) -> None:
+    """Append items of about 1,150 bytes."""
+    desk.do(*[Append("DESK", 0, "x" * 1000, trader=desk.trader)] * count)
+    if is_sent:
+        desk.append(None, sent=desk.view.next_out)
+
+
+def desks_with_room_for_1000_items(market: Market, *traders: str) -> list[Desk]:
+    market.context.machine_bytes = 4 * 1_165_000
+    desks = [Desk(market, trader=trader) for trader in traders]
+    for desk in desks:
+        desk.attach()
+    return desks
+
+
+def test_sent_items_are_dropped_oldest_first_across_mailboxes(market: Market) -> None:
+    a, b, c, d = desks_with_room_for_1000_items(market, "a", "b", "c", "d")
+    for desk, count in (b, 30), (a, 30), (b, 200), (c, 300), (d, 400), (a, 100):
+        fill(desk, count, is_sent=True)
+    assert [desk.view.first for desk in (a, b, c, d)] == [32, 72, 1, 1]
+
+
+def test_a_trader_with_most_of_the_sent_items_loses_its_own(market: Market) -> None:
+    quiet, flooding = desks_with_room_for_1000_items(market, "quiet", "flooding")
+    fill(quiet, 300, is_sent=True)
+    for _ in range(20):
+        fill(flooding, 100, is_sent=True)
+    assert quiet.view.first == 1 and flooding.view.first > 1300
+
+
+def test_unsent_items_displace_sent_ones_from_three_quarters_of_the_room(market: Market) -> None:
+    away, other = desks_with_room_for_1000_items(market, "away", "other")
+    fill(other, 900, is_sent=True)
+    fill(away, 750, is_sent=False)
+    assert (away.view.first, other.view.first) == (1, 702)
+    fill(away, 500, is_sent=False)
+    assert (away.view.first, other.view.first) == (501, 702)
+
+
+def test_admin_items_take_no_room_once_they_are_sent(desk: Desk) -> None:
+    heartbeat = Append("DESK", 0, "heartbeat", is_admin=True, trader="bob")
+    desk.do(heartbeat, Append("DESK", 0, "kept", trader="bob"), heartbeat, heartbeat)
+    desk.append(None, sent=4)
+    assert (desk.view.first, desk.lines()) == (1, ["2 ", "3 kept", "4 ", "5 heartbeat"])
+    desk.append(None, sent=5)
+    size = desk.view.bytes
+    desk.do(*[heartbeat] * 1000)
+    desk.append(None, sent=1005)
+    assert (desk.view.bytes, len(desk.items(3)), desk.lines(1005), desk.items(1007)) == (size, 1000, ["1005 "], [])
+
+
+@pytest.mark.parametrize(
+    ("command", "answer"),
+    [
+        (Append("DESK", 0, "a reject", trader="bob"), "rejected 2 rate_limited"),
+        (Deliver("DESK", 0, 3, 4, "", ReportOrder(1), "bob"), "rejected 2 rate_limited"),
+        (Append("DESK", 0, "a heartbeat", is_admin=True, trader="bob"), "accepted 2 rests 5"),
+    ],
+)
+def test_a_stored_answer_counts_towards_the_rate(desk: Desk, command: Command, answer: str) -> None:
+    desk.market.do(Configure(rate_commands=2))
+    desk.deliver(bid(1))
+    desk.do(command)
+    assert desk.deliver(bid(2)) == [answer]
 
 
 def test_dropped_items_that_were_not_sent_are_counted() -> None:
@@ -241,7 +295,7 @@ def test_dropped_items_that_were_not_sent_are_counted() -> None:
 def test_the_number_of_mailboxes_is_limited_and_an_admin_drops_unused_ones() -> None:
     desk = Desk(market := Market())
     empty = market.machine.state_hash
-    assert desk.attach() == "1 2 2"
+    assert desk.attach() == "1 2 2 0"
     assert market.do(DropMailbox("DESK", "bob")) == ["rejected 0 mailbox_in_use"]
     market.close_session(1, cancel=False)
     assert market.do(DropMailbox("DESK", "bob")) == ["mailbox_dropped bob DESK"]
@@ -261,17 +315,20 @@ def test_a_suspended_trader_attaches_and_cancels_but_uses_no_mailbox_of_others(d
     assert desk.attach(3) == "not_owner"
     market.as_trader("bob")
     assert market.do(Attach("DESK", True, 3)) == ["rejected 0 not_permitted"]  # without a session
-    assert desk.attach(3) == "3 4 4"
+    assert desk.attach(3) == "3 4 4 0"
     assert [*map(public, market.raw_events)] == [None]
     assert market.machine.visible(market.raw_events, 0, "alice", market.context.role) == [None]
     assert desk.deliver(bid(2)) == ["rejected 2 trader_suspended"]
     assert desk.deliver(CancelOrder(1)) == ["cancelled 1 5 requested"]
 
 
-def test_a_delivered_order_does_not_reserve_its_client_order_id(desk: Desk) -> None:
-    desk.deliver(bid(1, client_order_id="a", tif="ioc"))
-    assert desk.market.machine.statistics().reserved == 0
-    assert desk.deliver(bid(2, client_order_id="a")) == ["rejected 2 duplicate_client_order_id"]  # it is still kept
+def test_a_delivered_order_reserves_its_client_order_id() -> None:
+    desk = Desk(Market())
+    desk.attach()
+    for id in range(1, 103):
+        desk.deliver(bid(id, client_order_id=f"c{id}", tif="ioc"))
+    assert desk.market.find("c1", "bob") == 1  # only its id: the order is no longer kept
+    assert desk.deliver(bid(200, client_order_id="c1")) == ["rejected 200 duplicate_client_order_id"]
 
 
 def test_a_delivered_cancel_is_urgent(market: Market) -> None:
@@ -279,7 +336,7 @@ def test_a_delivered_cancel_is_urgent(market: Market) -> None:
     assert [market.machine.is_urgent(body, 1) for body in bodies] == [True, False, False]
 
 
-def test_an_amend_replaces_the_client_order_id(market: Market) -> None:
+def test_an_amend_replaces_the_client_order_id_and_reserves_the_old_one(market: Market) -> None:
     market.as_trader("bob")
     market.do(bid(1, client_order_id="a"), bid(2, client_order_id="b"), bid(3))
     market.do(bid(4, client_order_id="r", tif="ioc"), bid(5, client_order_id="r", reuses_id_of=4))
@@ -288,7 +345,9 @@ def test_an_amend_replaces_the_client_order_id(market: Market) -> None:
     assert reasons == ["not_amendable"] * 2 + ["invalid_client_order_id"] + ["duplicate_client_order_id"] * 2
     assert market.do(AmendOrder("a", quantity=0, client_order_id="c")) == ["rejected 0 invalid_quantity"]
     assert market.do(AmendOrder("a", quantity=4, client_order_id="c")) == ["amended 1 4@100 rests 4, keeps its place"]
-    assert (market.reports[0].client_order_id, market.find("c", "bob").id, market.find("a", "bob")) == ("c", 1, None)
+    assert (market.reports[0].client_order_id, market.find("c", "bob").id, market.find("a", "bob")) == ("c", 1, 1)
+    assert market.do(bid(6, client_order_id="a")) == ["rejected 6 duplicate_client_order_id"]
+    market.tick(RESERVED_MS)
     assert market.do(bid(6, client_order_id="a")) == ["accepted 6 rests 5"]
 
 

@@ -53,11 +53,13 @@ class Model:
     def _run_delivered(self, mailbox: Mailbox, request: str, name: str, fields: dict[str, Any]) -> None:
         state = self.state
         sender, start, named = (state.principal, state.role), len(state.events), None
-        state.principal, state.role, state.is_delivering = mailbox.trader, "trader", True
+        state.principal, state.role = mailbox.trader, "trader"
         try:
             require(name in mailboxes.ANSWERS, "malformed")
             COMMANDS[name](state, **fields)
             causes = mailboxes.ANSWERS[name]
+            if name == "ReportOrder":
+                state.count_without_debt(mailbox.trader)
         except Rejected as rejection:
             self._reject(name, fields, rejection)
             causes = ("rejected",)
@@ -65,7 +67,7 @@ class Model:
         answer = next(event for event in state.events[start:] if mailboxes.cause_of(event) in causes)
         order = (named.id, named.status, named.filled) if named else (0, None, 0)
         mailboxes.post(state, mailbox, answer, text=request, order=order)
-        (state.principal, state.role), state.is_delivering = sender, False
+        state.principal, state.role = sender
 
     def tick(self, context: Any) -> list[list[Any]]:
         state = self._begin(context)

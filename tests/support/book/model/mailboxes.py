@@ -33,10 +33,13 @@ def _owned(state: State, name: str, trader: str, sent: int) -> Mailbox:
 
 def _record(mailbox: Mailbox, sent: int) -> None:
     mailbox.sent = max(mailbox.sent, min(sent, mailbox.next_out - 1))
+    for number, item in mailbox.items.items():
+        if item.is_admin and number <= mailbox.sent:
+            mailbox.items[number] = Item(0, is_admin=True)
 
 
 def _changed(state: State, mailbox: Mailbox, number: int) -> None:
-    state.emit("mailbox_changed", mailbox.trader, mailbox.name, number, mailbox.next_in, mailbox.next_out)
+    state.emit("mailbox_changed", mailbox.trader, mailbox.name, number, mailbox.next_in, mailbox.next_out, mailbox.sent)
 
 
 def attach(state: State, name: str, with_reports: bool, number: int, reset: bool, trader: str) -> None:
@@ -84,6 +87,8 @@ def append(state: State, name: str, sent: int, text: str | None, is_admin: bool,
     require(within(skip, 0, 0 if mailbox.with_reports else 10_000), "malformed")
     _record(mailbox, sent)
     number = 0 if text is None else mailbox.add(Item(state.now, text, is_admin))
+    if text is not None and not is_admin and mailbox.with_reports:
+        state.count_without_debt(mailbox.trader)
     mailbox.next_out += skip
     _changed(state, mailbox, number)
 

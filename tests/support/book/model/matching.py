@@ -55,7 +55,7 @@ def _following(state: State, order: Order) -> Order | None:
 def _finish(state: State, order: Order, status: str, reason: str | None = None) -> None:
     take_out(state, order)
     order.phase, order.reason, order.open = status, reason, 0
-    if order.names and not order.is_delivered:
+    if order.names:
         state.reserved[order] = state.elapsed + 120_000
     kept = state.kept.setdefault(order.trader, [])
     kept.append(order)

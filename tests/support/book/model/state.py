@@ -139,7 +139,6 @@ class Order:
     maker_fee: int = 0
     taker_fee: int = 0
     has_reports: bool = False
-    is_delivered: bool = False
     is_activated: bool = False
     has_started: bool = False
     created_ms: int | None = None
@@ -381,7 +380,6 @@ class State:
         self.horizon = 0
         self.mailboxes: dict[tuple[str, str], Mailbox] = {}
         # The batch that is running
-        self.is_delivering = False
         self.posted = 0  # events that have become items
         self.index = self.now = self.elapsed = self.room = self.session = self.matches = self.cancels = 0
         self.principal = self.role = ""

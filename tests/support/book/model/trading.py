@@ -59,7 +59,6 @@ def place_oco(state: State, order: dict[str, Any], trigger_price: int, **terms: 
 
 def _place(state: State, *orders: Order) -> None:
     for earlier, order in enumerate(orders):
-        order.is_delivered = state.is_delivering
         order.open = order.pair.max_quantity if order.funds else order.quantity
         order.limit = (order.price or order.worst_price or 0) if order.is_stop else order.limit_now()
         if order.is_trailing and order.pair.last_price and not order.activation_price:
@@ -170,11 +169,15 @@ def _check_client_order_id(state: State, order: Order) -> None:
         first = state.named(order.trader, name)
         if first and not (first.is_finished and first.id == order.reuses_id_of):
             raise Duplicate(first)
-    if order.names and not order.is_delivered:
-        most, used = state.room // 128, Counter(each.trader for each in state.reserved for _ in each.names)
-        own = used[order.trader]
-        require(own < 16 * (most - used.total()) or own * 16 * len(used) <= most, "too_many_client_order_ids")
-        require(state.may_grow(order.trader, 56 * own), "too_many_client_order_ids")
+    if order.names:
+        _check_share_of_ids(state, order.trader)
+
+
+def _check_share_of_ids(state: State, trader: str) -> None:
+    most, used = state.room // 128, Counter(each.trader for each in state.reserved for _ in each.names)
+    own = used[trader]
+    require(own < 16 * (most - used.total()) or own * 16 * len(used) <= most, "too_many_client_order_ids")
+    require(state.may_grow(trader, 56 * own), "too_many_client_order_ids")
 
 
 def _check_halts(state: State, order: Order) -> None:
@@ -354,6 +357,7 @@ def _check_names(state: State, order: Order, client_order_id: str, pair: str, re
         require(CLIENT_ORDER_ID.fullmatch(client_order_id), "invalid_client_order_id")
         if first := state.named(order.trader, client_order_id):
             raise Duplicate(first)
+        _check_share_of_ids(state, order.trader)
 
 
 def amend_order(
@@ -369,7 +373,9 @@ def amend_order(
     require(not only_reduce or (price == order.price and quantity < order.quantity), "not_amendable")
     new = replace(order, price=price, limit=price, quantity=quantity, open=quantity - order.filled)
     _check_amend(state, order, new, only_shrinks)
-    order.client_order_id = names["client_order_id"] or order.client_order_id
+    if names["client_order_id"]:  # the old id is reserved like that of a finished order
+        state.reserved[replace(order, phase="cancelled", client_list_id="")] = state.elapsed + 120_000
+        order.client_order_id = names["client_order_id"]
     _count_command(state, order, quantity - order.quantity)
     order.pair.begin_command()
     old = (order.price, order.shown_total, order.shown)

@@ -113,6 +113,7 @@ class Connection:
         if data := session.take_bytes():
             self._world.fix_invariants.written(self, messages_in(self._written, data))
             self.to_client.write(data)
+        session.flushed()
         for batch in session.take_batches():
             self._submit(batch)
         if session.closed:
