@@ -155,10 +155,12 @@ def series(
         yield number, before
 
 
-def cover(start_ms: int) -> Iterator[tuple[int, int, int]]:
-    """Yield the fewest stored candles that cover all time from a whole second on, as (length, from, before)."""
+def cover(start_ms: int, end_ms: int) -> Iterator[tuple[int, int, int]]:
+    """Yield the fewest stored candles that cover the time between two whole seconds, as (length, from, before)."""
     for length, longer in pairwise(STORED):
-        end_ms = start_ms + -start_ms % longer
-        yield length, start_ms, end_ms
-        start_ms = end_ms
-    yield STORED[-1], start_ms, END_OF_TIME
+        inner_start = min(start_ms + -start_ms % longer, end_ms)
+        inner_end = max(end_ms - end_ms % longer, inner_start)
+        yield length, start_ms, inner_start
+        yield length, inner_end, end_ms
+        start_ms, end_ms = inner_start, inner_end
+    yield STORED[-1], start_ms, end_ms

@@ -513,7 +513,9 @@ async def test_a_session_needs_no_further_signatures_until_it_logs_out(spot: Spo
     await spot.alice("DELETE openOrders")
     while (await first(socket, subscriptionId=0))["event"].get("X") != "CANCELED":
         pass
-    await ask(socket, "session.logout")
+    await socket.send_json({"method": "session.logout"})
+    while (await first(socket, subscriptionId=0))["event"]["e"] != "eventStreamTerminated":
+        pass
     check(await ask(socket, "order.place", order), status=401)
 
 

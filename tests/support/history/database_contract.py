@@ -380,6 +380,15 @@ def trade_each_minute(*prices: int | None) -> Log:
     return log
 
 
+def trades_at(*trades: tuple[int, int]) -> Log:
+    """Return a log with an entry for each (ms after the start, price)."""
+    log = Log()
+    for after_ms, price in trades:
+        log.context.now_ms = START_MS + after_ms
+        log.do(*(PlaceOrder(Order(None, PAIR, side, price, 1, side.value)) for side in Side))
+    return log
+
+
 async def test_adjacent_gaps_with_the_same_reason_are_one(database: Database) -> None:
     gaps = Batch(2, 3, [], "no_archive"), Batch(4, 4, [], "no_archive"), Batch(5, 6, [], "damaged")
     await write(database, trade_each_minute(30).batch(1, 1), *gaps)
@@ -405,6 +414,17 @@ async def test_a_period_that_must_be_complete_fails_if_it_includes_a_gap(databas
         assert (await ask(database, Orders(Page(start_ms=start_ms, end_ms=end_ms, is_complete=True), "bid")))["orders"]
     with pytest.raises(reader.NotRetained, match=f"start at {after_ms + 1} ms, or end before {before_ms} ms"):
         await ask(database, Orders(Page(start_ms=0, is_complete=True), "bid"))
+
+
+@pytest.mark.parametrize("ahead_ms", [5000, 30 * DAY])
+@pytest.mark.parametrize("has_gap", [False, True])
+async def test_statistics_follow_log_time_when_it_is_set_back(database: Database, ahead_ms: int, has_gap: bool) -> None:
+    log = trades_at((ahead_ms, 40), (ahead_ms, 30), (0, 26), (1000, 25), (2000, 20))
+    await write(database, log.batch(1, 1), Batch(2, 2, [], "no_archive") if has_gap else log.batch(2, 2))
+    for index in range(3, len(log.entries) + 1):
+        await database.write(writer.append, "one", log.batch(index, index))
+    [window] = (await ask(database, Statistics(PAIR, DAY)))["statistics"]
+    assert (window["close"], window["trades"], window["last_id"]) == (20, 2 if has_gap else 3, 5)
 
 
 async def test_a_gap_is_not_shown_as_a_quiet_market(database: Database) -> None:

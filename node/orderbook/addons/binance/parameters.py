@@ -48,6 +48,18 @@ def decode_message(text: str, kind: type[_T]) -> _T:
     return message
 
 
+class _Identified(msgspec.Struct):
+    id: int | str | None = None
+
+
+def id_of_invalid(text: str) -> int | str | None:
+    """Return the id of a message that ``decode_message`` has rejected, so that the client can match the error."""
+    try:
+        return msgspec.json.decode(text, type=_Identified).id
+    except (ValueError, RecursionError):
+        return None
+
+
 class Parameters:
     """Values by name. A parameter without a default is required."""
 

@@ -1,6 +1,7 @@
 """The WebSockets of streams: ``/ws/NAME/NAME`` sends plain events, and ``/stream?streams=NAME/NAME`` adds their name.
 
-A name is that of a market data stream, or a listen key. Messages of the client change its subscriptions.
+A name is that of a market data stream, or a listen key. Messages of the client change its subscriptions,
+and choose between the two forms with the property ``combined``.
 
 ccxt needs ``/stream`` in the URL, appends the number of its connection, and expects plain events. So ``/stream/0`` is
 the same as ``/ws``.
@@ -16,7 +17,7 @@ import msgspec
 from orderbook.addons.binance import market, summaries
 from orderbook.addons.binance.endpoints import Dispatcher
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.addons.binance.parameters import Parameters, decode_message, unique
+from orderbook.addons.binance.parameters import Parameters, decode_message, id_of_invalid, unique
 from orderbook.addons.binance.sockets import MAX_SUBSCRIPTIONS, ClientSocket
 from orderbook.addons.binance.streams import Streams, Subscriber
 from orderbook.addons.binance.time_units import wants_microseconds
@@ -24,6 +25,10 @@ from orderbook.addons.binance.user_data import UserData
 from orderbook.addons.binance.venue import Venue
 from orderbook.addons.gateway.keys import ApiKey
 
+_USAGE = (
+    "send SUBSCRIBE or UNSUBSCRIBE with names of streams, LIST_SUBSCRIPTIONS without params, "
+    'GET_PROPERTY with ["combined"], or SET_PROPERTY with ["combined", true or false]'
+)
 _SILENT = {"markPrice"}  # of futures; XChange asks for it together with the streams of a spot pair
 _KINDS = market.STREAMS | summaries.STREAMS | _SILENT
 
@@ -31,7 +36,7 @@ _KINDS = market.STREAMS | summaries.STREAMS | _SILENT
 class _Message(msgspec.Struct, forbid_unknown_fields=True):
     method: str
     id: int | str | None = None
-    params: tuple[str, ...] = ()
+    params: tuple[str | bool, ...] = ()
 
 
 class StreamConnection:
@@ -50,7 +55,7 @@ class StreamConnection:
         self._first_names = f"{socket.request.match_info.get('names', '')}/{options.text('streams', '')}".split("/")
         self._is_micro = wants_microseconds(options, "timeUnit")
         options.reject_unread()
-        self._subscriptions: dict[str, Callable[[], None]] = {}  # name: the function that ends it
+        self._subscriptions: dict[str, tuple[Subscriber, Callable[[], None]]] = {}  # with the function that ends it
         self._address = dispatcher.address(socket.request)
         socket.on_overflow = lambda: self._unsubscribe(list(self._subscriptions))
 
@@ -66,45 +71,55 @@ class StreamConnection:
             message = decode_message(text, _Message)
         except SpotError as invalid:
             rejection = self._dispatcher.reject(self._socket.request, invalid)
-            return msgspec.json.encode({"error": rejection.document(), "id": None})
+            return msgspec.json.encode({"error": rejection.document(), "id": id_of_invalid(text)})
         try:
             return msgspec.json.encode({"result": await self._execute(message), "id": message.id})
         except SpotError as error:
             rejection = self._dispatcher.reject(self._socket.request, error) if error.status == 400 else error
             return msgspec.json.encode({"error": rejection.document(), "id": message.id})
 
-    async def _execute(self, message: _Message) -> list[str] | None:
-        match message.method:
-            case "SUBSCRIBE":
-                await self._subscribe(message.params)
-            case "UNSUBSCRIBE":
-                self._unsubscribe(message.params)
-            case "LIST_SUBSCRIPTIONS" if not message.params:
+    async def _execute(self, message: _Message) -> list[str] | bool | None:
+        names = [name for name in message.params if isinstance(name, str)]
+        match message.method, message.params:
+            case "SUBSCRIBE", params if len(names) == len(params):
+                await self._subscribe(names)
+            case "UNSUBSCRIBE", params if len(names) == len(params):
+                self._unsubscribe(names)
+            case "LIST_SUBSCRIPTIONS", ():
                 return list(self._subscriptions)
+            case "GET_PROPERTY", ("combined",):
+                return self._is_combined
+            case "SET_PROPERTY", ("combined", bool(is_combined)):
+                self._is_combined = is_combined
+                for name, (subscriber, _) in self._subscriptions.items():
+                    subscriber.prefix, subscriber.suffix = self._around(name)
             case _:
-                raise SpotError(Code.UNSUPPORTED, "send SUBSCRIBE, UNSUBSCRIBE, or LIST_SUBSCRIPTIONS without params")
+                raise SpotError(Code.UNSUPPORTED, _USAGE)
         return None
+
+    def _around(self, name: str) -> tuple[bytes, bytes]:
+        """Return the JSON text before and after each event of a stream."""
+        return (f'{{"stream":"{name}","data":'.encode(), b"}") if self._is_combined else (b"", b"")
 
     async def _subscribe(self, names: Iterable[str]) -> None:
         new = {name: self._check(name) for name in names if name not in self._subscriptions}
         if len(self._subscriptions) + len(new) > MAX_SUBSCRIPTIONS:
             raise SpotError(Code.TOO_MANY_SUBSCRIPTIONS, f"a connection has at most {MAX_SUBSCRIPTIONS} streams")
         for name, key in new.items():
-            around = (f'{{"stream":"{name}","data":'.encode(), b"}") if self._is_combined else (b"", b"")
-            subscriber = Subscriber(self._socket, *around, self._is_micro)
+            subscriber = Subscriber(self._socket, *self._around(name), self._is_micro)
             if key is None:
                 self._join(name, subscriber)
             else:
                 current = self._key_of(name)  # keys can change while this loop waits
                 await self._user_data.subscribe(current, subscriber)
-                self._subscriptions[name] = partial(self._user_data.unsubscribe, current.trader, subscriber)
+                self._subscriptions[name] = subscriber, partial(self._user_data.unsubscribe, current.trader, subscriber)
 
     def _join(self, name: str, subscriber: Subscriber) -> None:
         if not self._socket.totals.subscriptions.take(self._address, 1):
             problem = f"no room for {name} and the streams after it: this address has its share of the subscriptions"
             raise SpotError(Code.TOO_MANY_SUBSCRIPTIONS, problem)
         self._streams.subscribe(name, subscriber)
-        self._subscriptions[name] = partial(self._leave, name, subscriber)
+        self._subscriptions[name] = subscriber, partial(self._leave, name, subscriber)
 
     def _leave(self, name: str, subscriber: Subscriber) -> None:
         self._streams.unsubscribe(name, subscriber)
@@ -130,4 +145,5 @@ class StreamConnection:
     def _unsubscribe(self, names: Iterable[str]) -> None:
         for name in names:
             if name in self._subscriptions:
-                self._subscriptions.pop(name)()
+                _, end = self._subscriptions.pop(name)
+                end()

@@ -11,7 +11,7 @@ from orderbook.addons.binance.sockets import ClientSocket
 from orderbook.addons.binance.time_units import in_microseconds
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(eq=False)
 class Subscriber:
     """A connection, and the JSON text that encloses each event for it. ``is_micro`` is its unit of time."""
 
@@ -19,6 +19,10 @@ class Subscriber:
     prefix: bytes = b""
     suffix: bytes = b""
     is_micro: bool = False
+
+    def send(self, event: Any) -> None:
+        """Send an event that is only for this subscriber."""
+        self.socket.send(self.prefix + encode(in_microseconds(event) if self.is_micro else event) + self.suffix)
 
 
 class Streams:

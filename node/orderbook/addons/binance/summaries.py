@@ -172,6 +172,8 @@ class Summaries:
         page = {"start_ms": self._unclosed_ms[name]} if name in self._unclosed_ms else {"limit": 2}
         answer = await self._read_candles({"pair": symbol.pair, "interval": interval, **page}, strong_ms)
         now_ms: int = answer["time_ms"]
+        if self._unclosed_ms.get(name, 0) > now_ms:  # log time was set back
+            del self._unclosed_ms[name]
         start_ms = self._unclosed_ms.setdefault(name, INTERVALS[interval].floor(now_ms - SECOND))
         for candle in answer["candles"]:
             is_closed = candle["end_ms"] < now_ms

@@ -10,7 +10,7 @@ import msgspec
 from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.endpoints import ENDPOINTS, Answer, Dispatcher, Endpoint, SpotRequest
 from orderbook.addons.binance.errors import Code, SpotError
-from orderbook.addons.binance.parameters import Parameters, decode_message, unique
+from orderbook.addons.binance.parameters import Parameters, decode_message, id_of_invalid, unique
 from orderbook.addons.binance.sockets import MAX_SUBSCRIPTIONS, ClientSocket
 from orderbook.addons.binance.streams import Subscriber
 from orderbook.addons.binance.time_units import in_microseconds, wants_microseconds
@@ -67,13 +67,14 @@ class ApiConnection:
         try:
             await self._socket.serve(self._answer)
         finally:
-            self._end_subscriptions()
+            for trader, (_, subscriber) in self._subscriptions.items():
+                self._user_data.unsubscribe(trader, subscriber)
 
     async def _answer(self, text: str) -> bytes:
         try:
             message = decode_message(text, _Message)
         except SpotError as error:
-            return self._reject(None, error)
+            return self._reject(id_of_invalid(text), error)
         values = message.texts()
         endpoint = self._endpoints.get(message.method.removeprefix("v3/"))
         if endpoint is None:
@@ -163,3 +164,4 @@ class ApiConnection:
             if only in (None, id):
                 self._user_data.unsubscribe(trader, subscriber)
                 del self._subscriptions[trader]
+                subscriber.send({"e": "eventStreamTerminated", "E": self._runtime.wall_ms()})

@@ -247,13 +247,17 @@ def traded_pairs(connection: Connection) -> Iterator[str]:
 
 
 def _statistics(connection: Connection, pair: str, start_ms: int, now_ms: int, gaps: Rows) -> Document | None:
-    """Return None if the last price is unknown, because the pair has not traded since the last gap."""
+    """Return None if the last price is unknown, because the pair has not traded since the last gap.
+
+    After log time was set back, trades can have later times than ``now_ms``. They are outside of the window.
+    """
     newest, _ = _page(connection, TRADES, queries.Page(limit=1), [[TRADES.c.pair == pair]])
-    last = _last_second(connection, pair, END_OF_TIME)
+    last = _last_second(connection, pair, newest[0].time_ms + 1 if newest else END_OF_TIME)
     if last is None or (gaps and not (newest and newest[0].log_index > gaps[-1].last)):
         return None
     before = _last_second(connection, pair, start_ms)
-    rows = connection.execute(union_all(*(_stored(pair, *part) for part in cover(start_ms))))
+    parts = cover(start_ms, (now_ms // SECOND + 1) * SECOND)
+    rows = connection.execute(union_all(*(_stored(pair, *part) for part in parts)))
     total = reduce(Candle.followed_by, (Candle(*row[1:]) for row in sorted(rows)), Candle(*last[1:]).empty())
     is_known = before is not None and not (gaps and before.start_ms <= gaps[-1].end_ms)
     previous = Candle(*before[1:]) if is_known else total

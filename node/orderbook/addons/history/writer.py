@@ -88,7 +88,8 @@ def append(connection: Connection, incarnation: str, batch: Batch) -> Position:
     entries = [entry for entry, events in stored if events]
     store(connection, ENTRIES, [(*entry[:2], msgspec.msgpack.encode(events)) for entry, events in stored if events])
     if position.gaps and entries:
-        connection.execute(GAPS.update().where(GAPS.c.end_ms == END_OF_TIME).values(end_ms=entries[0].time_ms))
+        earliest_ms = min(entry.time_ms for entry in entries)  # also ends a gap from before log time was set back
+        connection.execute(GAPS.update().where(GAPS.c.end_ms > earliest_ms).values(end_ms=earliest_ms))
     views.define_pairs(connection, records.definitions_of(entries))
     trades = [trade for entry in entries for trade in records.trades_of(entry)]
     store(connection, TRADES, trades)
@@ -177,13 +178,16 @@ def make_room(connection: Connection, wanted_bytes: int) -> bool:
 
     Whole seconds are deleted, but never the newest one. A deleted minute also loses its candles of single seconds.
     The audit records of orders, mass cancels and timers go with them: a bot with the role admin adds them all day.
+    After log time was set back, old entries can have later times than the newest one. They go when they are the oldest.
     """
     position = _lock(connection)
     if used_bytes(connection) <= wanted_bytes:
         return False
     oldest_ms = connection.scalar(select(ENTRIES.c.time_ms).order_by(ENTRIES.c.log_index).limit(1)) or 0
-    before_ms = max(position.kept_from_ms, min(oldest_ms + SECOND, last_time_ms(connection)) // SECOND * SECOND)
-    if not _delete_before(connection, position, before_ms):
+    newest_ms = last_time_ms(connection)
+    wanted_ms = SECOND if oldest_ms > newest_ms else min(oldest_ms + SECOND, newest_ms)
+    before_ms = max(position.kept_from_ms, wanted_ms // SECOND * SECOND)
+    if not _delete_before(connection, position, before_ms, or_after_ms=newest_ms):
         return False
     of_orders = AUDIT.c.event.concat("").in_(_AUDITED_WITH_ORDERS)  # so SQLite uses the index of the time
     connection.execute(AUDIT.delete().where(AUDIT.c.time_ms.between(position.kept_from_ms, before_ms - 1), of_orders))
@@ -200,11 +204,11 @@ def _merge_seconds(connection: Connection, start_ms: int, end_ms: int) -> None:
         store(connection, CANDLES, [(pair, SECOND, *minute[2:]) for minute in minutes])
 
 
-def _delete_before(connection: Connection, position: Position, before_ms: int) -> bool:
+def _delete_before(connection: Connection, position: Position, before_ms: int, or_after_ms: int = END_OF_TIME) -> bool:
     oldest = select(ENTRIES.c.log_index, ENTRIES.c.time_ms, func.length(ENTRIES.c.events)).order_by(ENTRIES.c.log_index)
     last = size = 0
     for index, time_ms, length in connection.execute(oldest.limit(CHUNK)).all():
-        if time_ms >= before_ms or size >= EXPIRY_BYTES:
+        if before_ms <= time_ms <= or_after_ms or size >= EXPIRY_BYTES:
             break
         last, size = index, size + length
     if not last:

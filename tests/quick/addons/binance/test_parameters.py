@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import AsyncIterator
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import ANY, AsyncMock, Mock
 
 import pytest
 from aiohttp.test_utils import TestClient, TestServer
@@ -253,6 +253,34 @@ async def test_the_websocket_api_follows_or_rejects_all_options(api: Api) -> Non
         assert (await api.ask(text))["error"]["code"] == code
     with pytest.raises(SpotError, match="responseFormat"):
         await api.ask("", responseFormat="sbe")
+
+
+async def test_the_error_for_an_invalid_message_has_its_id(api: Api) -> None:
+    for text, id in ('{"id": 5, "method": "other", "params": [1]}', 5), ('{"id": [], "method": "time"}', None):
+        assert (await api.ask(text))["id"] == id
+
+
+async def test_the_property_combined_changes_the_form_of_present_subscriptions(api: Api) -> None:
+    streams, sent = Streams(), []
+
+    async def serve(answer: Any) -> None:
+        for method, params, expected in (
+            ("GET_PROPERTY", ["combined"], {"result": False}),
+            ("SET_PROPERTY", ["combined", True], {"result": None}),
+            ("GET_PROPERTY", ["combined"], {"result": True}),
+            ("SET_PROPERTY", ["combined", "no"], {"error": ANY}),
+            ("SUBSCRIBE", [True], {"error": ANY}),
+            ("OTHER", [1], {"error": ANY}),
+            ("SET_PROPERTY", ["combined", False], {"result": None}),
+        ):
+            text = json.dumps({"method": method, "params": params, "id": 5})
+            assert json.loads(await answer(text)) == expected | {"id": 5}
+            streams.publish("ethusdc@trade", 1)
+
+    request = Mock(path="/ws", remote="", query={}, match_info={"names": "ethusdc@trade"})
+    socket = Mock(request=request, send=sent.append, serve=serve)
+    await StreamConnection(socket, api.venue, api.dispatcher, streams, Mock()).serve()
+    assert sent == [b"1", *[b'{"stream":"ethusdc@trade","data":1}'] * 5, b"1"]
 
 
 async def test_each_subscriber_of_a_stream_has_its_own_unit_of_time(api: Api) -> None:

@@ -32,11 +32,13 @@ async def test_a_kline_closes_when_log_time_has_passed_its_end() -> None:
     for time_ms, candles in (
         (5999, [candle(5000, 1)]),
         (7000, [candle(5000, 2), candle(6000, complete=False), candle(7000, 1)]),
+        (2500, []),  # log time was set back
+        (2600, [candle(2000, 1)]),
     ):
         venue.ask_history.return_value = {"time_ms": time_ms, "candles": candles}
         await summaries.publish()
     events = [(event["E"], *(event["k"][field] for field in "tnx")) for event in sent]
-    assert events == [(5999, 5000, 1, False), (7000, 5000, 2, True), (7000, 7000, 1, False)]
+    assert events == [(5999, 5000, 1, False), (7000, 5000, 2, True), (7000, 7000, 1, False), (2600, 2000, 1, False)]
 
 
 @pytest.mark.parametrize(

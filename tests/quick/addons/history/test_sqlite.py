@@ -10,11 +10,11 @@ from orderbook.addons.history import reader, totals, writer
 from orderbook.addons.history.database import Database, DatabaseError
 from orderbook.addons.history.records import Trade
 from orderbook.book import CancelAll, Side
-from orderbook.protocol.candles import MINUTE
-from orderbook.protocol.history_queries import Audit, Candles, Page
+from orderbook.protocol.candles import DAY, MINUTE
+from orderbook.protocol.history_queries import Audit, Candles, Fills, Page
 from orderbook.protocol.periods import QUARTER
 from support.history.database_contract import *  # noqa: F403 - its tests
-from support.history.database_contract import ask, write
+from support.history.database_contract import ask, trades_at, write
 from support.history.logs import PAIRS, Log
 from support.history.report_contract import *  # noqa: F403
 
@@ -77,3 +77,11 @@ async def test_a_limited_file_loses_its_oldest_rows_but_keeps_the_candles_of_min
 def test_only_a_file_can_have_a_size_limit() -> None:
     with pytest.raises(DatabaseError, match="for PostgreSQL, use --retention-days"):
         Database("postgresql://me@host/name", 1_000_000)
+
+
+async def test_making_room_passes_entries_from_before_log_time_was_set_back(database: Database) -> None:
+    log = trades_at((DAY, 40), (DAY, 30), (1000, 26), (2000, 25), (3000, 20))
+    await write(database, log.batch())
+    while await database.write(writer.make_room, 0):
+        pass
+    assert [fill["price"] for fill in (await ask(database, Fills(Page(), PAIRS[0])))["fills"]] == [20]
