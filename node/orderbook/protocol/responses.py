@@ -84,6 +84,7 @@ _DESCRIPTIONS = {
     "trigger_price": "ticks; that of a trailing stop moves",
     "linked_order_id": "the other order, if one cancels the other",
     "client_list_id": "a further client order id that linked orders share, or empty",
+    "label": "the Account of an order that came by FIX, or empty",
     "first_order_id": "the order that has the repeated client order id",
     "bid_trader": _OWNER,
     "ask_trader": _OWNER,

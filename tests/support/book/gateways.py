@@ -42,5 +42,6 @@ class Gateways:
             text, skip = random.choice((None, "", "text", "é" * 512, "é" * 513)), random.choice((0, 0, 0, 10_000))
             return book.Append(name, sent, text, random.random() < 0.5, skip, trader)
         command = self._delivered() if random.random() < 0.9 else None
+        label = random.choice(("", "", "", "one", "one", "two", "two", "é" * 16, "é" * 17))
         following = number + random.choice((1, 1, 1, 0, 5))
-        return book.Deliver(name, sent, number, following, f"request {context.index}", command, trader)
+        return book.Deliver(name, sent, number, following, f"request {context.index}", command, trader, label)

@@ -185,9 +185,11 @@ class Stream:
         if hasattr(command, "order") and (isinstance(command, book.PlaceOrder) or self._chance(0.5)):
             return replace(command, order=self._disturbed(command.order))
         names = [field.name for field in fields(command) if field.name not in ("order", "spec", "movements", "command")]
-        if isinstance(command, book.AmendOrder):
-            names.remove("side")  # ``_amend`` gives it all its values
-            names = [name for name in names if self._gateways or name not in ("client_order_id", "pair", "revision")]
+        if isinstance(command, book.AmendOrder | book.CancelOrder):
+            names.remove("side")  # ``_identity`` gives it all its values
+            plain = ("id", "price", "quantity", "trader", "only_reduce", "unless_filled")
+            plain += ("revision",) * isinstance(command, book.CancelOrder)
+            names = [name for name in names if self._gateways or name in plain]
         if not names:
             return command
         name = self._pick(*names)
@@ -306,16 +308,32 @@ class Stream:
 
     def _cancel(self) -> Command:
         id, trader = self._target()
-        return book.CancelOrder(id, self._pick(None, 1, self._quantity()), trader, self._chance(0.2))
+        return book.CancelOrder(
+            id, self._pick(None, 1, self._quantity()), trader, self._chance(0.2), **self._identity(id)
+        )
+
+    def _identity(self, id: int | str) -> dict[str, Any]:
+        """Return what a gateway says about the order of a cancel or an amend. Most of it is true or omitted."""
+        if not self._gateways:
+            return {}
+        own = next((order.client_order_id for order in self._state.orders if order.id == id), "")
+        return {
+            "pair": self._pick("", "", self._pair()),
+            "side": self._pick(None, None, None, *book.Side),
+            "orig_client_order_id": self._pick("", "", own, own, own, self._client_id()),
+        }
 
     def _amend(self) -> Command:
         id, trader = self._target()
         price, quantity = self._pick(None, self._price()), self._pick(None, self._quantity())
-        names: tuple[Any, ...] = ()
+        terms = self._identity(id)
         if self._gateways:
-            side = self._pick(None, None, None, *book.Side)
-            names = self._pick("", self._client_id()), self._pick("", "", self._pair()), 0, side
-        return book.AmendOrder(id, price, quantity, trader, self._pick(False, False, False, True), *names)
+            terms["client_order_id"] = self._pick("", self._client_id())
+            if self._state.orders and self._chance(0.3):
+                order = next((each for each in self._state.orders if each.id == id), self._state.orders[0])
+                own = {"post_only": order.post_only, "display": order.display, "expires": order.expires or 0}
+                terms |= own | self._pick({}, {}, {"post_only": True}, {"display": 1}, {"expires": 0}, {"expires": 1})
+        return book.AmendOrder(id, price, quantity, trader, self._pick(False, False, False, True), **terms)
 
     def _report(self) -> Command:
         kept = [order for orders in self._state.kept.values() for order in orders]

@@ -74,7 +74,7 @@ _HEADER = Layout(
     {627: (628, 629, 630)},
 )
 _HEADER_TAGS = frozenset((*_HEADER.required, *_HEADER.optional, 627, *_HEADER.groups[627]))
-_SIGNATURE = (93, 89)
+ENVELOPE = _HEADER_TAGS | {93, 89}  # the header and the signature
 ADMIN = {
     MsgType.HEARTBEAT: Layout((), (112,)),
     MsgType.TEST_REQUEST: Layout((112,)),
@@ -134,7 +134,7 @@ class Table:
         layout = self.layouts.get(type, Layout())
         groups = {**_HEADER.groups, **layout.groups}
         members = {tag for group in groups.values() for tag in group}
-        known = {*_HEADER_TAGS, *_SIGNATURE, *layout.required, *layout.optional, *groups, *members}
+        known = {*ENVELOPE, *layout.required, *layout.optional, *groups, *members}
         checks: list[tuple[int, Format]] = []
         seen: set[int] = set()
         is_in_body = False

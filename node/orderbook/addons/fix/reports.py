@@ -28,7 +28,9 @@ from orderbook.client.pairs import EXACT, Listing, PairSteps, Step, plain
 
 SIDES = {Side.BID: "1", Side.ASK: "2"}
 TIMES_IN_FORCE = {TimeInForce.GTC: "1", TimeInForce.IOC: "3", TimeInForce.FOK: "4", TimeInForce.GTD: "6"}
-NO_ORDER = "NONE"  # OrderID
+NO_ORDER = "NONE"  # OrderID, and ClOrdID
+NO_SYMBOL = "[N/A]"
+UNNAMED = "#"  # with the OrderID, it is the ClOrdID of an order that has none; no client order id can contain it
 TEXT_CHARACTERS = 400
 _AVERAGE_PLACES = 8  # more than the tick has
 _ENDED = {OrderStatus.FILLED: "2", OrderStatus.CANCELLED: "4", OrderStatus.EXPIRED: "C"}  # OrdStatus
@@ -74,10 +76,11 @@ class Request(NamedTuple):
     side: str = ""
     quantity: str = ""  # OrderQty
     original_id: str = ""  # OrigClOrdID
+    account: str = ""
     reference: str = ""  # MassCancelRequestType, MassStatusReqID or OrdStatusReqID
     total: str = ""  # TotNumReports
     is_last: str = ""  # LastRptRequested
-    problem: str = ""  # why the gateway rejects a replacement
+    problem: str = ""  # why the gateway rejects a cancel or a replacement
 
     def packed(self) -> str:
         return SOH.join(self).rstrip(SOH)
@@ -107,13 +110,22 @@ def render(item: MailboxItem, listing: Listing) -> str:
         return rejection(
             request, request.problem, id, item.time_ms, event.order_id, _status(event.status, event.filled)
         )
+    if request.type == MsgType.ORDER_STATUS_REQUEST and not _describes(request, event):
+        return rejection(request, "unknown_order: it has another Symbol, Side or ClOrdID", id, item.time_ms)
     return _execution_report(event, listing.pairs[event.pair].at(event.revision), request, id)
+
+
+def _describes(request: Request, report: Report[int]) -> bool:
+    ids = (report.client_order_id, report.client_list_id, f"{UNNAMED}{report.order_id}", NO_ORDER)
+    return (
+        request.client_id in ids and request.symbol in (report.pair, NO_SYMBOL) and request.side == SIDES[report.side]
+    )
 
 
 def rejection(request: Request, text: str, id: str, time_ms: int, order_id: int = 0, status: str = _REJECTED) -> str:
     """Return the answer to a rejected request. ``text`` begins with the reason, and a colon if more follows."""
     reason, is_mass_cancel = text.partition(":")[0], request.type == MsgType.ORDER_MASS_CANCEL_REQUEST
-    fields: list[tuple[int, object]] = [(Tag.CL_ORD_ID, request.client_id)]
+    fields: list[tuple[int, object]] = [(Tag.CL_ORD_ID, request.client_id or NO_ORDER), (Tag.ACCOUNT, request.account)]
     fields += [(Tag.ORDER_ID, id if is_mass_cancel else order_id or NO_ORDER)]
     end = [(Tag.TRANSACT_TIME, timestamp(time_ms)), (Tag.TEXT, printable(text))]
     if is_mass_cancel:
@@ -132,7 +144,7 @@ def rejection(request: Request, text: str, id: str, time_ms: int, order_id: int 
         return compose(MsgType.BUSINESS_MESSAGE_REJECT, fields)
     exec_type = _REJECTED if request.type == MsgType.NEW_ORDER_SINGLE else _EXEC_TYPES[Execution.STATUS]
     fields += [(Tag.EXEC_ID, id), (Tag.EXEC_TYPE, exec_type), (Tag.ORD_STATUS, _REJECTED)]
-    fields += [(Tag.ORD_REJ_REASON, ORDER_REJECTIONS.get(reason, _OTHER)), (Tag.SYMBOL, request.symbol or "[N/A]")]
+    fields += [(Tag.ORD_REJ_REASON, ORDER_REJECTIONS.get(reason, _OTHER)), (Tag.SYMBOL, request.symbol or NO_SYMBOL)]
     fields += [(Tag.SIDE, request.side or _UNDISCLOSED), (Tag.ORDER_QTY, request.quantity)]
     fields += [(Tag.LEAVES_QTY, 0), (Tag.CUM_QTY, 0), (Tag.AVG_PX, 0)]
     return compose(MsgType.EXECUTION_REPORT, [*fields, *end]) + _references(request)
@@ -181,9 +193,10 @@ def _execution_report(report: Report[int], pair: PairSteps, request: Request, id
         f"55={pair.name}\x0154={SIDES[report.side]}\x01{_terms(report, pair)}"
         f"151={_text(lot, 0 if status else report.open)}\x0114={_text(lot, report.filled)}\x01"
         f"6={_average_price(report, pair) if report.filled else 0}\x0160={timestamp(report.time_ms)}\x01"
+        f"11={request.client_id or report.client_order_id or UNNAMED + str(report.order_id)}\x01"
     )
-    if client_id := request.client_id or report.client_order_id:
-        body += f"11={client_id}\x01"
+    if report.label:
+        body += f"1={printable(report.label)}\x01"
     if request.original_id:
         body += f"41={request.original_id}\x01"
     if execution is Execution.TRADE:

@@ -59,10 +59,14 @@ _REJECTS = (MsgType.REJECT, MsgType.BUSINESS_MESSAGE_REJECT)  # never answered, 
 
 
 class Execute(NamedTuple):
-    """A command for the book. The item that answers it has ``request`` as its text."""
+    """A command for the book. The item that answers it has ``request`` as its text.
+
+    An order that the command places or replaces gets ``label``.
+    """
 
     command: Command
     request: str
+    label: str = ""
 
 
 class Application(Mailbox, Protocol):
@@ -494,11 +498,11 @@ class Session:
             if isinstance(reply, str):
                 self._outbox.send(reply)
             else:
-                self._deliver(next_in, reply.request, reply.command)
+                self._deliver(next_in, reply.request, reply.command, reply.label)
 
-    def _deliver(self, next_in: int, request: str = "", command: Command | None = None) -> None:
+    def _deliver(self, next_in: int, request: str = "", command: Command | None = None, label: str = "") -> None:
         mailbox, sent = self._application, self._outbox.take_sent()
-        self._submit(Deliver(mailbox.name, sent, self._next_in, next_in, request, command, mailbox.trader))
+        self._submit(Deliver(mailbox.name, sent, self._next_in, next_in, request, command, mailbox.trader, label))
         self._next_in, self._advanced_at, self._ask_again_at = next_in, self._heard_at, None
 
     def _send_admin(self, type: str, *fields: tuple[int, object]) -> None:

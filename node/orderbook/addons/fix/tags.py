@@ -64,6 +64,7 @@ class OrdType:
 
 @_constants
 class Tag:
+    ACCOUNT = 1
     AVG_PX = 6
     BEGIN_SEQ_NO = 7
     BEGIN_STRING = 8

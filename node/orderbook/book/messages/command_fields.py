@@ -45,6 +45,9 @@ CANCEL_QUANTITY: Final = 2
 CANCEL_TRADER: Final = 3
 CANCEL_UNLESS_FILLED: Final = 4
 CANCEL_REVISION: Final = 5
+CANCEL_PAIR: Final = 6
+CANCEL_SIDE: Final = 7
+CANCEL_ORIG_CLIENT_ORDER_ID: Final = 8
 
 # AMEND
 AMEND_PRICE: Final = 2
@@ -55,6 +58,10 @@ AMEND_CLIENT_ORDER_ID: Final = 6
 AMEND_PAIR: Final = 7
 AMEND_REVISION: Final = 8
 AMEND_SIDE: Final = 9
+AMEND_ORIG_CLIENT_ORDER_ID: Final = 10
+AMEND_POST_ONLY: Final = 11
+AMEND_DISPLAY: Final = 12
+AMEND_EXPIRES: Final = 13
 
 # REPORT_ORDER
 REPORT_TRADER: Final = 2
@@ -149,7 +156,8 @@ ATTACH_RESET: Final = 5
 DELIVER_NUMBER: Final = 4
 DELIVER_NEXT: Final = 5
 DELIVER_REQUEST: Final = 6
-DELIVERED: Final = 7  # the fields of the delivered command follow, if there is one
+DELIVER_LABEL: Final = 7
+DELIVERED: Final = 8  # the fields of the delivered command follow, if there is one
 APPEND_TEXT: Final = 4
 APPEND_ADMIN: Final = 5
 APPEND_SKIP: Final = 6

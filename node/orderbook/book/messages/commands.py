@@ -144,6 +144,9 @@ def command(
 _Trader = Annotated[Name, About("by default the client itself; only admins can name another trader")]
 _PresentRevision = Annotated[Revision, About("must be that of the pair, which grows when the pair is listed again")]
 _AnyOrderId = Annotated[OrderId | ClientOrderId, About("id of the order, or its client order id")]
+_ItsPair = Annotated[PairName, About("reject the command unless the order has this pair")]
+_ItsSide = Annotated[Side | None, About("reject the command unless the order has this side")]
+_ItsClientOrderId = Annotated[ClientOrderId, About("reject the command unless the order has this client order id")]
 
 
 @dataclass(slots=True, kw_only=True, repr=False)
@@ -282,10 +285,19 @@ class CancelOrder(Command):
     trader: _Trader = ""
     unless_filled: Annotated[bool, About("reject the cancel if a part of the order is filled")] = False
     revision: Annotated[Revision, About("with `quantity`, it must be that of the pair")] = 0
+    pair: _ItsPair = ""
+    side: _ItsSide = None
+    orig_client_order_id: _ItsClientOrderId = ""
 
     def encoded(self) -> Row:
-        terms = (self.quantity, self.trader or None, self.unless_filled or None, self.revision or None)
+        terms: Row = (self.quantity, self.trader or None, self.unless_filled or None, self.revision or None)
+        if self.pair or self.side is not None or self.orig_client_order_id:
+            terms += (self.pair or None, _side_code(self.side), self.orig_client_order_id or None)
         return (c.CANCEL, self.id, *_trimmed(terms))
+
+
+def _side_code(side: Side | None) -> int | None:
+    return None if side is None else Side.parse(side, "side").code
 
 
 @command(c.AMEND, TRADERS, op="amend", some_of=("price", "quantity"))
@@ -298,14 +310,20 @@ class AmendOrder(Command):
     trader: _Trader = ""
     only_reduce: Annotated[bool, About("reject the change unless it lowers the quantity and keeps the price")] = False
     client_order_id: Annotated[ClientOrderId, About("replaces that of the order, which stays reserved")] = ""
-    pair: Annotated[PairName, About("reject the change unless the order has this pair")] = ""
+    pair: _ItsPair = ""
     revision: _PresentRevision = 0
-    side: Annotated[Side | None, About("reject the change unless the order has this side")] = None
+    side: _ItsSide = None
+    orig_client_order_id: _ItsClientOrderId = ""
+    post_only: Annotated[bool, About("reject the command unless the order is post-only")] = False
+    display: Annotated[Lots[int] | None, About("reject the command unless the order has this `display`")] = None
+    expires: Annotated[
+        Time | None, About("reject the command unless the order expires then; 0 means never", range=(0, c.MAX_EXPIRY))
+    ] = None
 
     def encoded(self) -> Row:
-        side = None if self.side is None else Side.parse(self.side, "side").code
         terms = (self.price, self.quantity, self.trader or None, self.only_reduce or None, self.client_order_id or None)
-        return (c.AMEND, self.id, *_trimmed((*terms, self.pair or None, self.revision or None, side)))
+        names = (self.pair or None, self.revision or None, _side_code(self.side), self.orig_client_order_id or None)
+        return (c.AMEND, self.id, *_trimmed((*terms, *names, self.post_only or None, self.display, self.expires)))
 
 
 @command(c.REPORT_ORDER, TRADERS)
@@ -638,7 +656,8 @@ class Deliver(Command):
     """Use the inbound numbers from ``number`` to before ``next``, and execute ``command`` as the mailbox's trader.
 
     The command is a ``PlaceOrder``, ``CancelOrder``, ``AmendOrder``, ``CancelAll`` or ``ReportOrder``. The item with
-    its answer has ``request`` as its text, up to 256 bytes.
+    its answer has ``request`` as its text, up to 256 bytes. If the command gives an order a client order id, the order
+    also gets ``label``, up to 32 bytes, which its reports repeat.
     """
 
     name: MailboxName
@@ -648,9 +667,10 @@ class Deliver(Command):
     request: str = ""
     command: Command | None = None
     trader: _Trader = ""
+    label: str = ""
 
     def encoded(self) -> Row:
-        row = (c.DELIVER, self.name, self.trader or None, self.sent, self.number, self.next, self.request)
+        row = (c.DELIVER, self.name, self.trader or None, self.sent, self.number, self.next, self.request, self.label)
         return row if self.command is None else row + self.command.encoded()
 
 

@@ -53,6 +53,7 @@ MAX_MAILBOXES: Final = 1024
 MAILBOXES_OF_ONE: Final = 8  # of one trader
 MAX_MAILBOX_NUMBER: Final = 2000000000  # some clients count in 32 bits
 MAX_ITEM_TEXT: Final = 1024  # bytes
+MAX_LABEL: Final = 32  # bytes
 MAX_REQUEST: Final = 256  # bytes
 MAX_SKIP: Final = 10000
 IDS_PER_INCARNATION: Final = 100000000000  # that a takeover skips for each predecessor

@@ -354,6 +354,7 @@ class Report(BaseEvent, Generic[Number]):
 
     ``filled``, ``value`` and ``fee`` are sums over all fills. ``value`` is an amount of the quote asset, and ``fee``
     one of the asset that the order receives. The fields from ``trade_id`` to ``is_maker`` describe one fill.
+    ``label`` is the Account of an order that came by FIX.
     """
 
     kind = EventKind.REPORT
@@ -394,6 +395,7 @@ class Report(BaseEvent, Generic[Number]):
     activation_price: Ticks[Number]
     linked_order_id: int
     client_list_id: str
+    label: str
     revision: Revision = 0
 
 

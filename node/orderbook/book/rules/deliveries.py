@@ -91,6 +91,9 @@ def _deliver(book: Book, command: CommandReader, mailbox: Mailbox) -> int:
     request = command.text(at.DELIVER_REQUEST)
     if not 1 <= number <= following or request is None or len(request.encode()) > c.MAX_REQUEST:
         return c.MALFORMED
+    label = command.text(at.DELIVER_LABEL)
+    if label is None or len(label.encode()) > c.MAX_LABEL:
+        return c.MALFORMED
     if command.length > at.DELIVERED and not mailbox.with_reports:
         return book.explain(c.MALFORMED, "a mailbox without reports cannot deliver commands")
     if number != mailbox.next_in:

@@ -177,6 +177,7 @@ def _read_client_order_id(book: Book, order: LiveOrder, command: CommandReader, 
         return False
     details = book.details_of(order)
     details.client_order_id, details.digest = text, order.trader.digest_of(text)
+    details.label = book.batch.label
     return True
 
 

@@ -162,6 +162,7 @@ def _use_mailbox(book: Book, operation: i64, command: CommandReader) -> i64:
 
 def _run_delivered(book: Book, command: CommandReader) -> None:
     mailbox, request = command.text(at.MAILBOX_NAME) or "", command.text(at.DELIVER_REQUEST) or ""
+    book.batch.label = command.text(at.DELIVER_LABEL) or ""
     command.skip(at.DELIVERED)
     operation = command.field(at.OPERATION)
     reason: i64 = c.MALFORMED
@@ -173,7 +174,7 @@ def _run_delivered(book: Book, command: CommandReader) -> None:
         _reject(book, operation, command, reason)
         if c.CANCEL <= operation <= c.AMEND:
             named = _known_order(book, command, None)
-    book.events.is_delivering = False
+    book.events.is_delivering, book.batch.label = False, ""
     post_delivery(book, mailbox, request, named)
 
 
@@ -285,7 +286,7 @@ def _may_trade(book: Book, trader: Name | None, field: i64) -> i64:
 def cancel(book: Book, command: CommandReader) -> i64:
     """Cancel an order or a part of it. A partial cancel reduces the total and keeps the priority."""
     unless_filled = command.field_or(at.CANCEL_UNLESS_FILLED, NO)
-    if not command.ends_between(at.ID, at.CANCEL_REVISION) or unless_filled not in (NO, YES):
+    if not command.ends_between(at.ID, at.CANCEL_ORIG_CLIENT_ORDER_ID) or unless_filled not in (NO, YES):
         return c.MALFORMED
     name = command.name(at.CANCEL_TRADER)
     reason = _may_trade(book, name, command.field(at.CANCEL_TRADER))
@@ -299,6 +300,10 @@ def cancel(book: Book, command: CommandReader) -> i64:
     order = _named_order(book, command, name)
     if order is None:
         return c.UNKNOWN_ORDER
+    if command.length > at.CANCEL_PAIR:
+        reason = _check_identity(book, order, command, at.CANCEL_PAIR, at.CANCEL_SIDE, at.CANCEL_ORIG_CLIENT_ORDER_ID)
+        if reason != c.OK:
+            return reason
     if command.field(at.CANCEL_QUANTITY) != ABSENT and is_outdated(book, order.side.pair, command, at.CANCEL_REVISION):
         return c.WRONG_REVISION
     if unless_filled == YES and order.filled() > 0:
@@ -331,6 +336,18 @@ def _named_order(book: Book, command: CommandReader, trader: Name | None) -> Liv
         return unless_overdue(book, order) if order is not None and _owns(book, order, trader) else None
     order = book.trader_of(trader or book.batch.principal).by_client_id.get(command.text(at.ID) or "")
     return None if order is None or order.is_finished() else unless_overdue(book, order)
+
+
+def _check_identity(book: Book, order: LiveOrder, command: CommandReader, pair: i64, side: i64, client_id: i64) -> i64:
+    """Check that the fields at these positions describe the order, if they are present."""
+    if command.field_or(side, order.side.code) != order.side.code:
+        return book.explain(c.UNKNOWN_ORDER, "it is on the other side")
+    if command.field(pair) != ABSENT and command.text(pair) != order.side.pair.name:
+        return book.explain(c.UNKNOWN_ORDER, f"it belongs to {order.side.pair.name}")
+    details = order.details
+    if command.field(client_id) != ABSENT and (details is None or command.text(client_id) != details.client_order_id):
+        return book.explain(c.UNKNOWN_ORDER, "it has another client order id")
+    return c.OK
 
 
 def _known_order(book: Book, command: CommandReader, name: Name | None) -> LiveOrder | None:
@@ -374,7 +391,8 @@ def _owns(book: Book, order: LiveOrder, trader: Name | None) -> bool:
 def amend(book: Book, command: CommandReader) -> i64:
     """Change the price or the total quantity. A new price or a larger displayed quantity loses the priority."""
     only_reduce = command.field_or(at.AMEND_ONLY_REDUCE, NO)
-    if not command.ends_between(at.ID, at.AMEND_SIDE) or only_reduce not in (NO, YES):
+    post_only = command.field_or(at.AMEND_POST_ONLY, NO)
+    if not command.ends_between(at.ID, at.AMEND_EXPIRES) or only_reduce not in (NO, YES) or post_only not in (NO, YES):
         return c.MALFORMED
     name = command.name(at.AMEND_TRADER)
     reason = _may_trade(book, name, command.field(at.AMEND_TRADER))
@@ -393,19 +411,27 @@ def amend(book: Book, command: CommandReader) -> i64:
     if reason == c.OK:
         new_id = command.text(at.AMEND_CLIENT_ORDER_ID)
         if new_id is not None:
-            replace_id(book, order, book.details_of(order), new_id)
+            details = book.details_of(order)
+            details.label = book.batch.label or details.label
+            replace_id(book, order, details, new_id)
         _change(book, order, price, quantity)
     return reason
 
 
 def _check_names(book: Book, order: LiveOrder, command: CommandReader) -> i64:
-    """Check the side, the pair, the revision and the new client order id of an amend."""
-    if command.field_or(at.AMEND_SIDE, order.side.code) != order.side.code:
-        return book.explain(c.UNKNOWN_ORDER, "it is on the other side")
-    if command.field(at.AMEND_PAIR) != ABSENT and command.text(at.AMEND_PAIR) != order.side.pair.name:
-        return book.explain(c.UNKNOWN_ORDER, f"it belongs to {order.side.pair.name}")
+    """Check what an amend says about its order, the revision, and the new client order id."""
+    reason = _check_identity(book, order, command, at.AMEND_PAIR, at.AMEND_SIDE, at.AMEND_ORIG_CLIENT_ORDER_ID)
+    if reason != c.OK:
+        return reason
     if is_outdated(book, order.side.pair, command, at.AMEND_REVISION):
         return c.WRONG_REVISION
+    if command.field(at.AMEND_POST_ONLY) == YES and not order.post_only:
+        return book.explain(c.NOT_AMENDABLE, "an order cannot become post-only")
+    if command.field_or(at.AMEND_DISPLAY, order.display()) != order.display():
+        return book.explain(c.NOT_AMENDABLE, "the displayed quantity of an order cannot change")
+    expires: i64 = i64(0) if order.expiry == c.NEVER else order.expiry
+    if command.field_or(at.AMEND_EXPIRES, expires) != expires:
+        return book.explain(c.NOT_AMENDABLE, "the expiry of an order cannot change")
     if command.field(at.AMEND_CLIENT_ORDER_ID) == ABSENT:
         return c.OK
     return check_new_id(book, order, command.text(at.AMEND_CLIENT_ORDER_ID) or "")

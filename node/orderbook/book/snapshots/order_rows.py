@@ -7,7 +7,7 @@ A row is::
 
     terms     the self-trade mode, plus 8 for a post-only order
     details   nil, or [client order id, display, funds, worst price, linked id, hidden, fee, has partner, trigger,
-              list id, reuses its id]
+              list id, reuses its id, label]
     trigger   nil, or [take profit, price, ticks, basis points, activation price, is dormant, fired by, has started]
 """
 
@@ -41,7 +41,7 @@ def _details_row(details: Details) -> tuple[Any, ...]:
     terms = (details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id)
     state = (details.hidden, details.fee, details.partner is not None)
     trigger = details.trigger
-    ids = (details.client_list_id, details.reuses_id)
+    ids = (details.client_list_id, details.reuses_id, details.label)
     if trigger is None:
         return (*terms, *state, None, *ids)
     condition = (trigger.take_profit, trigger.price, trigger.ticks, trigger.points, trigger.activation)
@@ -73,7 +73,7 @@ def from_row(row: tuple[Any, ...], pairs: list[Pair], traders: list[TraderState]
 def _load_details(row: tuple[Any, ...], trader: TraderState, is_bid: bool) -> Details:
     details = Details()
     details.client_order_id, details.display, details.funds, details.worst_price, details.linked_id, *state = row
-    details.hidden, details.fee, _, trigger, details.client_list_id, details.reuses_id = state
+    details.hidden, details.fee, _, trigger, details.client_list_id, details.reuses_id, details.label = state
     if details.client_order_id:
         details.digest = trader.digest_of(details.client_order_id)
     if trigger is not None:

@@ -17,8 +17,8 @@ class Batch:
 
     __slots__ = (
         "duplicate", "duplicate_id", "first_ordinal", "has_overdue_orders", "has_token", "is_first_in_entry",
-        "log_index", "matches_left", "matches_limit", "message", "principal", "role", "search_steps_left", "session",
-        "takers",
+        "label", "log_index", "matches_left", "matches_limit", "message", "principal", "role", "search_steps_left",
+        "session", "takers",
     )  # fmt: skip
 
     def __init__(self, principal: Name) -> None:
@@ -31,6 +31,7 @@ class Batch:
         self.role: i64 = 0
         self.has_token = False
         self.session: Session | None = None
+        self.label = ""  # of the ``Deliver`` whose command is running
         # The bounds of its work
         self.has_overdue_orders = False  # some resting orders are due or have a pending cancel
         self.search_steps_left: i64 = c.SEARCH_STEPS_PER_BATCH

@@ -24,10 +24,10 @@ from raftgroup.packing import PackedEvents
 
 NO_COMMAND: Final = -1
 _MAX_EVENT_BYTES: Final = 200  # on average; the limits for stored events count a fixed size for each
-_REPORT_FIELDS: Final = 38
+_REPORT_FIELDS: Final = 39
 _NO_TRADE: Final = bytes([0, 0, 0, 0, c.FALSE])  # the fields of a report from ``trade_id`` to ``is_maker``
 _NO_TRIGGER: Final = bytes([0, c.FALSE, 0, 0, 0])  # and from ``trigger_price`` to ``activation_price``
-_NO_DETAILS: Final = bytes(3) + _NO_TRIGGER + bytes([0, c.FIXSTR])  # and from ``display`` on
+_NO_DETAILS: Final = bytes(3) + _NO_TRIGGER + bytes([0, c.FIXSTR, c.FIXSTR])  # and from ``display`` on
 _shared: Final = lru_cache(maxsize=4096)(str)
 
 
@@ -238,6 +238,7 @@ class EventWriter:
             self._integer(trigger.activation)
         self._integer(details.linked_id)
         self._text(details.client_list_id)
+        self._text(details.label)
 
     def _terms(self, order: LiveOrder) -> None:
         self._integer(i64(0) if order.expiry == c.NEVER else order.expiry)

@@ -322,16 +322,17 @@ class Details:
     """The fields that most orders do not need. An order has execution reports if it has details. 0 means none."""
 
     __slots__ = (
-        "client_list_id", "client_order_id", "digest", "display", "fee", "funds", "hidden", "linked_id", "partner",
-        "reuses_id", "serial", "terms_hash", "trigger", "worst_price",
+        "client_list_id", "client_order_id", "digest", "display", "fee", "funds", "hidden", "label", "linked_id",
+        "partner", "reuses_id", "serial", "terms_hash", "trigger", "worst_price",
     )  # fmt: skip
 
     def __init__(self) -> None:
-        # Terms. An amend can change the client order id, and the others never change.
+        # Terms. An amend can change the client order id and the label, and the others never change.
         self.client_order_id = ""
         self.digest: tuple[i64, i64] = (0, 0)  # of that id
         self.reuses_id = False  # a kept order may have that id too
         self.client_list_id = ""
+        self.label = ""
         self.display: i64 = 0
         self.funds: i64 = 0
         self.worst_price: i64 = 0
@@ -360,6 +361,8 @@ class Details:
             self.terms_hash = stir(mix_integers(terms), high)
         if self.client_list_id:
             self.terms_hash = mix_text(self.client_list_id, self.terms_hash)
+        if self.label:
+            self.terms_hash = mix_text(self.label, self.terms_hash)
 
     def state_hash(self) -> i64:
         terms, trigger = self.terms_hash, self.trigger

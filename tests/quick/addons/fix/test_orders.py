@@ -66,7 +66,7 @@ class Desk:
                 assert len(reply.encode()) <= MAX_ITEM_TEXT
                 own.append(documented(parsed(reply)))
             else:
-                self.market.do(Deliver("DESK", 0, 2, 2, reply.request, reply.command, "alice"))
+                self.market.do(Deliver("DESK", 0, 2, 2, reply.request, reply.command, "alice", reply.label))
         return own + self.received()
 
     def ask(self, fields: str, *answers: str) -> Message:
@@ -95,7 +95,7 @@ def test_an_order_is_filled_replaced_and_cancelled(desk: Desk) -> None:
     desk.ask(f"G|11=b|41=a|{BUY}|40=2|38=2|44=99|59=0", "8|11=b|41=a|150=5|39=1|38=2.0|44=99.00|151=1.5|378=")
     desk.ask("F|11=c|41=a", "9|11=c|41=a|37=NONE|39=8|434=1|102=1")
     ended = desk.ask("F|11=d|41=b", f"8|37={new[37]}|11=d|41=b|150=4|39=4|151=0.0|14=0.5|58=requested")
-    desk.ask(f"F|11=e|41=wrong|37={new[37]}", f"9|37={new[37]}|39=4|434=1|102=0")
+    desk.ask(f"F|11=e|41=b|37={new[37]}", f"9|37={new[37]}|39=4|434=1|102=0")
     assert len({new[17], fill[17], ended[17]}) == 3
 
 
@@ -135,7 +135,7 @@ def test_the_average_price_is_rounded_and_a_seller_pays_in_the_quote_asset(desk:
         ("40=3|38=1|99=110|44=120|59=1", "40=3|99=110.00|44=120.00|39=0"),
         ("40=4|38=1|99=110|44=111", "40=4|99=110.00|44=111.00|59=6"),
         ("40=J|38=1|99=90", "40=J|99=90.00|44="),
-        ("40=2|38=1|44=90|99=0.0|110=0|15=ETH|1=account|21=1", "40=2|99="),
+        ("40=2|38=1|44=90|99=0.0|110=0|15=ETH|1=account|21=1|423=2|453=1|448=desk|447=D|452=1|9001=x", "40=2|99="),
     ],
 )
 def test_a_report_has_the_terms_of_its_order(desk: Desk, terms: str, echo: str) -> None:
@@ -186,9 +186,13 @@ def test_orders_have_the_self_trade_mode_of_their_session() -> None:
         ("40=2", "40=2|18=6 G", 11, "unsupported: ExecInst"),
         ("40=2", "40=2|99=110", 99, "invalid_trigger: StopPx"),
         ("40=2", "40=2|126=20300101-13:00:00", 99, "invalid_expiry: ExpireTime"),
-        ("40=2", "40=2|59=1|432=20300102", 11, "unsupported: ExpireDate (432)"),
-        ("40=2", "40=2|110=0.5", 11, "unsupported: MinQty (110)"),
-        ("40=2", "40=2|211=-0.01", 11, "unsupported: PegOffsetValue (211)"),
+        ("40=2", "40=2|59=1|432=20300102", 11, "unsupported: tag 432"),
+        ("40=2", "40=2|110=0.5", 11, "unsupported: tag 110"),
+        ("40=2", "40=2|211=-0.01", 11, "unsupported: tag 211"),
+        *[
+            ("40=2", f"40=2|{term}", 11, "unsupported: tag")
+            for term in ("77=C", "423=1", "544=2", "386=1|336=A", "1138=1")
+        ],
         ("40=2", "40=2|15=USDC", 11, "unsupported: Currency (15) must be ETH"),
         ("11=a", "11=a b", 99, "invalid_client_order_id"),
         ("D|", "D|43=Y|122=20300101-11:59:29|", 8, "stale_order"),
@@ -233,6 +237,59 @@ def test_a_replacement_never_changes_an_order_of_another_pair_or_side(desk: Desk
     desk.ask(f"H|11=a|{BUY}", "8|44=100.25")
 
 
+@pytest.mark.parametrize(
+    ("terms", "same", "others"),
+    [
+        ("59=1", "59=1", ("18=6", "111=1", "59=0", "59=6|126=20300101-13:00:00")),
+        ("59=0", "59=6|126=20300102-00:00:00", ("59=1",)),
+        ("59=6|126=20300101-13:00:00|18=6|111=1", "", ("111=0.5", "59=0", "59=6|126=20300101-14:00:00")),
+    ],
+)
+def test_a_replacement_cannot_change_the_other_terms(desk: Desk, terms: str, same: str, others: tuple[str]) -> None:
+    desk.ask(f"{LIMIT}|{terms}", "8|150=0")
+    for other in others:
+        assert desk.ask(f"G|11=b|41=a|{BUY}|44=99|{other}", "9|39=0|434=2")[58].startswith("not_amendable: ")
+    desk.ask(f"G|11=b|41=a|{BUY}|44=99|{terms}", "8|150=5")
+    desk.ask(f"G|11=c|41=b|{BUY}|44=98|{same}".rstrip("|"), "8|150=5")
+
+
+@pytest.mark.parametrize("type", ["F", "G"])
+@pytest.mark.parametrize(
+    "wrong", ["41=a|55=BTC/USDC", "41=a|55=ETH/USDC|54=2", "41=a|55=ETH/USDC|54=5", f"41=b|{BUY}", f"41=a|{BUY}|66=x"]
+)
+def test_a_request_that_describes_another_order_changes_nothing(desk: Desk, type: str, wrong: str) -> None:
+    id = desk.ask(LIMIT, "8|150=0")[37]
+    desk.ask(LIMIT.replace("11=a", "11=b"), "8|150=0")
+    desk.ask(f"{type}|11=c|37={id}|{wrong}|38=1", f"9|37={id}|39=0")
+    desk.ask(f"{type}|11=c|37={id}|41=NONE|{BUY}|38=1", f"8|37={id}|11=c")
+
+
+def test_a_status_request_that_describes_another_order_gets_no_status(desk: Desk) -> None:
+    id = desk.ask(LIMIT, "8|150=0")[37]
+    for wrong in ("11=a|55=BTC/USDC|54=1", "11=a|55=ETH/USDC|54=2", f"11=b|37={id}|{BUY}"):
+        desk.ask(f"H|{wrong}", "j|380=1")
+
+
+def test_an_order_without_a_client_order_id_gets_one_that_requests_accept(desk: Desk) -> None:
+    desk.market.do(PlaceOrder(Order(7, "ETH/USDC", "bid", 10_000, 5, "alice")))
+    check(desk.received()[0], "8|37=7|11=#7|150=0")
+    desk.ask(f"H|11=#7|{BUY}", "8|37=7|11=#7|150=I")
+    desk.ask("F|11=a|41=#8|37=7", "9|39=0")
+    desk.ask("F|11=a|41=#7", "8|37=7|11=a|41=#7|150=4")
+
+
+def test_the_account_returns_in_all_reports_until_a_replacement_changes_it(desk: Desk) -> None:
+    desk.ask(f"{LIMIT}|1=fund 1", "8|150=0|1=fund 1")
+    desk.ask(f"{LIMIT}|1=other", "8|150=8|1=other")
+    check(desk.bob("ask", 5, 10_000)[0], "8|150=F|1=fund 1")
+    desk.ask(f"G|11=b|41=a|{BUY}|38=2", "8|150=5|1=fund 1")
+    desk.ask(f"G|11=c|41=b|{BUY}|38=3|1=fund 2", "8|150=5|1=fund 2")
+    desk.ask("F|11=d|41=gone|1=other", "9|1=other")
+    desk.ask("F|11=d|41=c", "8|150=4|1=fund 2")
+    desk.ask(LIMIT.replace("11=a", "11=e"), "8|150=0|1=")
+    assert ORDERS_TABLE.check(parsed(body_of(f"{LIMIT}|1={'x' * 33}"))).tag == 1
+
+
 def test_old_cancels_run_but_possibly_resent_orders_do_not(desk: Desk) -> None:
     desk.ask(LIMIT.replace("D|", "D|97=Y|"), "j|379=a|372=D")
     desk.ask(LIMIT.replace("D|", "D|43=Y|122=20300101-11:59:31|"), "8|150=0")
@@ -251,12 +308,13 @@ def test_a_mass_cancel_is_answered_and_each_order_gets_a_report(desk: Desk) -> N
     desk.ask("q|11=x|530=1|55=BTC/USDC", "r|11=x|530=1|531=1|533=0|55=BTC/USDC")
     desk.ask("q|11=x|530=1", "r|531=0|532=1")
     desk.ask("q|11=x|530=3", "r|530=3|531=0|532=0")
-    desk.ask("q|11=x|530=7|54=2", "r|531=0|532=0")
+    for restriction in ("54=2", "55=BTC/USDC", "1=fund", "336=night"):
+        desk.ask(f"q|11=x|530=7|{restriction}", "r|531=0|532=0")
     desk.ask("q|11=y|530=7", "8|11=a|150=4", "r|11=y|531=7|533=1|55=")
 
 
 def test_the_status_of_one_order_and_of_all(desk: Desk) -> None:
-    desk.ask("AF|584=m|585=7", "8|150=I|39=8|584=m|911=0|912=Y|55=[N/A]|54=7")
+    desk.ask("AF|584=m|585=7", "8|11=NONE|150=I|39=8|584=m|911=0|912=Y|55=[N/A]|54=7")
     desk.ask(f"H|11=a|{BUY}|790=s", "j|372=H|379=a|380=1|58=unknown_order")
     desk.ask(LIMIT, "8|150=0")
     desk.ask(LIMIT.replace("11=a", "11=b"), "8|150=0")
@@ -264,6 +322,10 @@ def test_the_status_of_one_order_and_of_all(desk: Desk) -> None:
     desk.ask(f"H|11=a|{BUY}|790=s", "8|11=a|150=I|39=0|151=1.5|790=s")
     desk.ask("AF|584=n|585=7", "8|11=a|150=I|584=n|911=2|912=N", "8|11=b|150=I|584=n|911=2|912=Y")
     desk.ask("AF|584=o|585=1", "8|39=8|103=11|584=o")
+    desk.ask("AF|584=o|585=7|1=fund", "8|39=8|103=11|584=o")
+    desk.ask("AF|584=p|585=1|55=BTC/USDC", "8|911=0")
+    desk.ask("AF|584=p|585=7|54=2", "8|911=0")
+    desk.ask(f"AF|584=p|585=1|{BUY}", "8|11=a", "8|11=b")
 
 
 def test_the_translated_reasons_exist() -> None:

@@ -8,10 +8,10 @@ import pytest
 
 from orderbook.addons.fix import market_messages
 from orderbook.addons.fix.fields import ADMIN
-from orderbook.addons.fix.orders import DROP_COPY_TABLE, ORDERS_TABLE, UNSUPPORTED_TAGS
+from orderbook.addons.fix.orders import DESCRIPTIVE_TAGS, DROP_COPY_TABLE, NEUTRAL_VALUES, ORDERS_TABLE
 from orderbook.addons.fix.reports import ORDER_REJECTIONS
 from orderbook.addons.gateway.keys import SessionKind
-from support.fix.rules import FIELDS, PAGE, rows
+from support.fix.rules import FIELDS, rows
 
 TABLES = dict(zip(SessionKind, (ORDERS_TABLE, DROP_COPY_TABLE, market_messages.TABLE), strict=True))
 
@@ -31,8 +31,13 @@ def test_the_page_has_the_messages_and_tags_that_a_session_accepts(kind: Session
         assert {tag: field.is_required for tag, field in FIELDS[type].items()} == accepted, type
 
 
-def test_the_page_has_the_tags_that_are_rejected() -> None:
-    assert [name for tag, name in UNSUPPORTED_TAGS.items() if f"{name} ({tag})" not in PAGE] == []
+def test_the_page_has_the_tags_that_are_ignored() -> None:
+    listed = {
+        int(tag): tuple(quoted(values))
+        for fields, values in rows("Other fields")
+        for tag in re.findall(r"\((\d+)\)", fields)
+    }
+    assert listed == dict.fromkeys(DESCRIPTIVE_TAGS, ()) | NEUTRAL_VALUES
 
 
 def test_the_page_has_the_code_of_each_reason() -> None:

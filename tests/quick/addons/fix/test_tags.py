@@ -15,7 +15,7 @@ PACKAGE = ROOT / "node/orderbook/addons/fix"
 TEMPLATE_OF_A_REPORT = ("_execution_report", "_terms", "_references")
 CALENDAR = ("_second_text", "milliseconds", "_seconds")
 TAKE_A_TYPE_FIRST = ("compose", "_send_admin", "_answer", "Request")
-FIRST_TAG = min(tag for name, tag in vars(Tag).items() if name.isupper())  # smaller numbers are counts and indexes
+FIRST_TAG = Tag.AVG_PX  # smaller numbers are nearly always counts and indexes
 
 
 def offenders(source: str) -> list[str]:

@@ -56,8 +56,8 @@ def test_the_unmodified_command_is_valid() -> None:
     [
         None, 5, "place", {}, [], [None], ["place"], [True], [1.0], [-1], [0], [5], [9], [17], [2**63], [[1]],
         [1], [1, 7, PAIR, 1, 300], [*PLACE, *[None] * 12],
-        [2], [2, 7, 1, "bob", 1], [2, 7, 1, "bob", *[None] * 3],
-        [3], [3, 7, 300, 10, "bob", 1], [3, 7, 300, 10, "bob", *[None] * 6],
+        [2], [2, 7, 1, "bob", 1], [2, 7, 1, "bob", *[None] * 6],
+        [3], [3, 7, 300, 10, "bob", 1], [3, 7, 300, 10, "bob", *[None] * 10],
         [4, "bob", PAIR, None],
         [10], [10, PAIR, "1", "1", 5, 5, 5, 5, *[None] * 11], [11], [11, PAIR, 5, 5, 5, *[None] * 10],
         [12], [12, PAIR, 1], [12, PAIR, True, None], [13], [13, PAIR, None],

@@ -10,7 +10,7 @@ import json
 import time
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import MISSING, is_dataclass
+from dataclasses import MISSING, is_dataclass, replace
 from enum import EnumType
 from pathlib import Path
 from types import SimpleNamespace
@@ -81,7 +81,8 @@ def records(kind: Any) -> Iterator[Any]:
 def script() -> Iterator[book.Command]:
     """Yield the examples. Before each one, the order that it names is open, unless the venue forbids that by then."""
     yield from DEPOSITS
-    order = book.PlaceOrder(next(records(book.Order)))
+    terms = {each.name: example(each) for each in fields_of(book.Order) if each.name in ("display", "expires")}
+    order = book.PlaceOrder(replace(next(records(book.Order)), time_in_force="gtd", post_only=True, **terms))
     for kind in COMMANDS.values():
         if not kind.declaration.needs_session:
             for record in records(record_of(kind)):

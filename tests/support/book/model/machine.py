@@ -42,7 +42,7 @@ class Model:
                 require(name in OF_TRADERS or state.role in roles, "not_permitted")
                 result = COMMANDS[name](state, **fields)
                 if name == "Deliver" and fields["command"]:
-                    self._run_delivered(result, fields["request"], *fields["command"])
+                    self._run_delivered(result, fields["request"], fields["label"], *fields["command"])
             except Rejected as rejection:
                 self._reject(name, fields, rejection)
         if not state.matches:
@@ -50,10 +50,10 @@ class Model:
         mailboxes.post(state)
         return state.events
 
-    def _run_delivered(self, mailbox: Mailbox, request: str, name: str, fields: dict[str, Any]) -> None:
+    def _run_delivered(self, mailbox: Mailbox, request: str, label: str, name: str, fields: dict[str, Any]) -> None:
         state = self.state
         sender, start, named = (state.principal, state.role), len(state.events), None
-        state.principal, state.role = mailbox.trader, "trader"
+        state.principal, state.role, state.label = mailbox.trader, "trader", label
         try:
             require(name in mailboxes.ANSWERS, "malformed")
             COMMANDS[name](state, **fields)
@@ -64,6 +64,7 @@ class Model:
             self._reject(name, fields, rejection)
             causes = ("rejected",)
             named = trading.known_order(state, fields["id"], "") if name in ("CancelOrder", "AmendOrder") else None
+        state.label = ""
         answer = next(event for event in state.events[start:] if mailboxes.cause_of(event) in causes)
         order = (named.id, named.status, named.filled) if named else (0, None, 0)
         mailboxes.post(state, mailbox, answer, text=request, order=order)
@@ -130,7 +131,7 @@ class Model:
         state = self.state
         fields = fields.get("order") or fields.get("spec") or fields
         id, pair, trader = fields.get("id"), fields.get("pair") or "", fields.get("trader", "")
-        pair = "" if name == "AmendOrder" else pair
+        pair = "" if name in ("AmendOrder", "CancelOrder") else pair
         acts_for_trader = state.role == "admin" and name in OF_TRADERS and 1 <= len(trader) <= 256
         if "pair_busy" not in rejection.args:
             state.count_without_debt(trader if acts_for_trader else state.principal)

@@ -68,11 +68,12 @@ def attach(state: State, name: str, with_reports: bool, number: int, reset: bool
 
 
 def deliver(
-    state: State, name: str, sent: int, number: int, next: int, request: str, command: Any, trader: str
+    state: State, name: str, sent: int, number: int, next: int, request: str, command: Any, trader: str, label: str
 ) -> Mailbox:
     """Use the numbers. The caller runs the command."""
     mailbox = _owned(state, name, trader, sent)
     require(within(number) and within(next, number) and len(request.encode()) <= 256, "malformed")
+    require(len(label.encode()) <= 32, "malformed")
     require(command is None or mailbox.with_reports, "malformed")
     require(number == mailbox.next_in, "wrong_number")
     _record(mailbox, sent)

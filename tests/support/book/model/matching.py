@@ -26,7 +26,7 @@ def report(state: State, order: Order, execution: str, trade: tuple[Any, ...] = 
             *trade, order.expires or 0, order.post_only, order.self_trade,
             order.display or 0, order.funds or 0, order.worst_price or 0, order.trigger_price or 0, order.take_profit,
             order.trailing_ticks or 0, order.trailing_bps or 0, order.activation_price or 0,
-            order.linked.id if order.linked else 0, order.client_list_id,
+            order.linked.id if order.linked else 0, order.client_list_id, order.label,
         )  # fmt: skip
 
 

@@ -134,6 +134,7 @@ class Order:
     arrival: int = 0
     session: int = 0
     client_list_id: str = ""
+    label: str = ""
     linked: Order | None = field(default=None, repr=False)
     fills: list[Fill] = field(default_factory=list)
     maker_fee: int = 0
@@ -383,6 +384,7 @@ class State:
         self.posted = 0  # events that have become items
         self.index = self.now = self.elapsed = self.room = self.session = self.matches = self.cancels = 0
         self.principal = self.role = ""
+        self.label = ""  # of the delivery that is running
         self.offset = -1
         self.takers: list[str] = []  # of the matches that have not counted
         self.earlier_events = 0  # of the same entry

@@ -91,6 +91,7 @@ def _check_funds(state: State, order: Order) -> None:
 
 def _accept(state: State, order: Order) -> None:
     order.session = state.session
+    order.label = state.label if order.client_order_id else ""
     state.give_rates(order)
     order.created_ms = state.now
     details = (order.client_order_id, order.display, order.funds, order.worst_price, order.is_stop, order.linked)
@@ -318,9 +319,10 @@ def _own_order(state: State, id: int | str, trader: str, quantity: int | None = 
 
 
 def cancel_order(
-    state: State, id: int | str, quantity: int | None, trader: str, unless_filled: bool, revision: int
+    state: State, id: int | str, quantity: int | None, trader: str, unless_filled: bool, revision: int, **identity: Any
 ) -> None:
     order = _own_order(state, id, trader, quantity)
+    _check_identity(order, **identity)
     require(quantity is None or revision == order.pair.revision, "wrong_revision")
     require(not (unless_filled and order.fills), "has_fills")
     quantity = quantity or order.open
@@ -348,9 +350,17 @@ def report_order(state: State, id: int | str, trader: str) -> None:
     matching.report(state, order, "status")
 
 
-def _check_names(state: State, order: Order, client_order_id: str, pair: str, revision: int, side: str | None) -> None:
+def _check_identity(order: Order, pair: str, side: str | None, orig_client_order_id: str) -> None:
     require(side in (None, order.side) and pair in ("", order.pair.name), "unknown_order")
+    require(orig_client_order_id in ("", order.client_order_id), "unknown_order")
+
+
+def _check_names(state: State, order: Order, client_order_id: str, revision: int, **terms: Any) -> None:
+    _check_identity(order, terms["pair"], terms["side"], terms["orig_client_order_id"])
     require(revision == order.pair.revision, "wrong_revision")
+    require(order.post_only or not terms["post_only"], "not_amendable")
+    require(terms["display"] in (None, order.display or 0), "not_amendable")
+    require(terms["expires"] in (None, order.expires or 0), "not_amendable")
     require(order.phase != "waiting" and not order.partner, "not_amendable")
     if client_order_id:
         require(order.client_order_id and order.reuses_id_of is None, "not_amendable")
@@ -375,7 +385,7 @@ def amend_order(
     _check_amend(state, order, new, only_shrinks)
     if names["client_order_id"]:  # the old id is reserved like that of a finished order
         state.reserved[replace(order, phase="cancelled", client_list_id="")] = state.elapsed + 120_000
-        order.client_order_id = names["client_order_id"]
+        order.client_order_id, order.label = names["client_order_id"], state.label or order.label
     _count_command(state, order, quantity - order.quantity)
     order.pair.begin_command()
     old = (order.price, order.shown_total, order.shown)

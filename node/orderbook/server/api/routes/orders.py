@@ -18,6 +18,7 @@ from orderbook.book import (
     Orders,
     OrderState,
     PlaceOco,
+    Side,
     to_json,
 )
 from orderbook.book.messages.constants import MAX_INTEGER
@@ -74,9 +75,15 @@ class CancelOf(f.Parameters):
     trader: f.QueryTrader | None = None
     unless_filled: Annotated[Literal["true", "false"], Field(description="reject it if the order has a fill")] = "false"
     revision: Annotated[f.QueryRevision, Field(description="with `quantity`, it must be that of the pair")] = 0
+    pair: Annotated[f.QueryPair | None, Field(description="reject it unless the order has this pair")] = None
+    side: Annotated[f.SideName | None, Field(description="reject it unless the order has this side")] = None
+    orig_client_order_id: Annotated[
+        f.ClientOrderId | None, Field(description="reject it unless the order has this client order id")
+    ] = None
 
     def command(self, id: int | str) -> CancelOrder:
-        return CancelOrder(id, self.quantity, self.trader or "", self.unless_filled == "true", self.revision)
+        identity = (self.pair or "", Side(self.side) if self.side else None, self.orig_client_order_id or "")
+        return CancelOrder(id, self.quantity, self.trader or "", self.unless_filled == "true", self.revision, *identity)
 
 
 class ClientOrder(f.Parameters):
