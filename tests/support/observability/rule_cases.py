@@ -50,6 +50,12 @@ def _members(up: int, voters: int = 3, gone: int = 0) -> dict[str, str]:
     return series
 
 
+def _without_pods(unavailable: int) -> dict[str, str]:
+    """Return series for a group whose pods are gone, and the operator's count of unavailable groups."""
+    count = {f'orderbook_operator_groups{{phase="Unavailable", {OPERATOR}}}': f"{unavailable}x10"}
+    return count | {f'up{{job="orderbook", {POD}}}': "0 0 stale"}
+
+
 def _book(size: int) -> dict[str, str]:
     """Return series for a book that uses ``size`` percent of its limit."""
     return {f"orderbook_book_bytes{{{POD}}}": f"{size}x20", f"orderbook_book_max_bytes{{{POD}}}": "100x20"}
@@ -95,7 +101,8 @@ REPLICATION = (
     Case("OrderBookNoQuorum", "two of five run", _members(2, 5, 3), "5m", (_group("OrderBookNoQuorum", "critical"),)),
     Case("OrderBookNoQuorum", "two of three run", _members(2, gone=1), "5m"),
     Case("OrderBookNoQuorum", "one of one runs", _members(1, voters=1), "5m"),
-    Case("OrderBookNoQuorum", "it was deleted", {f'up{{job="orderbook", {POD}}}': "0 0 stale"}, "5m"),
+    Case("OrderBookNoQuorum", "it was deleted", _without_pods(unavailable=0), "5m"),
+    Case("OrderBookNoQuorum", "no pod exists", _without_pods(1), "5m", (_group("OrderBookNoQuorum", "critical"),)),
     Case(
         "OrderBookNoLeader",
         "no member has a leader",
@@ -481,6 +488,7 @@ _RETAINED_DAY = "3000000000-1000000x1439 "  # retention frees at midnight what t
 
 HISTORIES = (
     Case(_HISTORY_BEHIND, "by more than a minute", _history("0+99x10"), "5m", (_group(_HISTORY_BEHIND),)),
+    Case(_HISTORY_BEHIND, "it has no pod", _history("100 stale"), "5m", (_group(_HISTORY_BEHIND),)),
     Case(_HISTORY_BEHIND, "by a minute", _history("0+100x10"), "5m"),
     Case(_HISTORY_BEHIND, "the group is idle", _history("7x10", "7x10"), "5m"),
     Case(_HISTORY_GAP, "none", {_HISTORY_GAPS: "0x10"}, "5m"),
@@ -527,7 +535,10 @@ FIX = (
     Case(_FIX_DOWN, "no pod answers", _fix_pods(None, None), "5m", (_group(_FIX_DOWN, "critical"),)),
     Case(_FIX_DOWN, "no pod reaches a leader", _fix_pods(0, None), "5m", (_group(_FIX_DOWN, "critical"),)),
     Case(_FIX_DOWN, "one pod works", _fix_pods(1, 0, None), "5m"),
-    Case(_FIX_DOWN, "the group has no gateway", _members(3), "5m"),
+    Case(_FIX_DOWN, "the group has no gateway", _gauges(mailboxes=0, raft_voters=3), "5m"),
+    Case(_FIX_DOWN, "no pod exists", _gauges(mailboxes=2, raft_voters=3), "5m", (_group(_FIX_DOWN, "critical"),)),
+    Case(_FIX_DOWN, "sessions have a pod", _gauges(mailboxes=2, raft_voters=3) | _fix_pods(1), "5m"),
+    Case(_FIX_DOWN, "it is a standby", _gauges(mailboxes=2), "5m"),
     Case(_REFUSED, "a client tries every minute", {_LOGONS: "0+1x20"}, "20m", (_group(_REFUSED, more=_TOO_LOW),)),
     Case(_REFUSED, "it was corrected", {_LOGONS: "0+6x3 18x17"}, "20m"),
     Case(_OVERFLOW, "items were dropped", {_UNSENT: "0x5 100x30"}, "10m", (_group(_OVERFLOW),)),

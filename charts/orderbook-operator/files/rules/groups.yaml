@@ -20,16 +20,20 @@ groups:
 
 - name: orderbook-replication
   rules:
-  # A standby, and a group that is being restored, have no members yet.
+  # A standby, and a group that is being restored, have no members yet. Without any pod, a group has no target. It then
+  # differs from a deleted group only in that the operator counts a group as unavailable.
   - alert: OrderBookNoQuorum
     expr: |
       (
         sum by (namespace, group) (orderbook_phase{phase=~"member|restoring"})
         or 0 * sum by (namespace, group) (up{job="orderbook"})
+        or 0 * sum by (namespace, group) (last_over_time(up{job="orderbook"}[1h]))
+          and on () orderbook_operator_groups{phase="Unavailable"} > 0
       )
       < floor((
         max by (namespace, group) (orderbook_raft_voters)
         or count by (namespace, group) (up{job="orderbook"})
+        or count by (namespace, group) (last_over_time(up{job="orderbook"}[1h]))
       ) / 2) + 1
       unless on (namespace, group) (orderbook_bootstrap_standby unless on (namespace, group) orderbook_raft_voters)
     for: 1m
@@ -158,9 +162,13 @@ groups:
 
 - name: orderbook-history
   rules:
+  # The last sample stands in for a history that has no pod, or does not answer.
   - alert: OrderBookHistoryBehind
     expr: |
-      max by (namespace, group) (orderbook_history_index)
+      (
+        max by (namespace, group) (orderbook_history_index)
+        or max by (namespace, group) (last_over_time(orderbook_history_index[1h]))
+      )
       < max by (namespace, group) (orderbook_raft_applied_index offset 1m)
     for: 2m
     labels: {severity: warning}
@@ -207,11 +215,13 @@ groups:
       runbook_url: docs/platform/runbooks.md#orderbookgatewayfileinvalid
 - name: orderbook-fix
   rules:
+  # Without any pod, the gateway has no target. The mailboxes then show that the group has FIX sessions.
   - alert: OrderBookFixDown
     expr: |
       (
         sum by (namespace, group) (orderbook_fix_connected)
         or 0 * sum by (namespace, group) (up{job="orderbook-fix"})
+        or 0 * sum by (namespace, group) (orderbook_mailboxes > 0 and orderbook_raft_voters)
       ) == 0
     for: 1m
     labels: {severity: critical}
