@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 __all__ = [
     "Client", "AsyncClient", "Exchange", "Trading", "Stream", "AsyncStream", "ResumeToken", "ClientCredentials",
     "Balance", "Book", "Candle", "CommandResult", "Fill", "Level", "OrderState", "Pair", "Trade", "Transfer",
-    "Withdrawal", "Page", "PairSteps", "Trader", "ProfitAndLoss", "AuditRecord", "MailboxSession",
+    "Withdrawal", "Page", "PairSteps", "Trader", "ProfitAndLoss", "AuditRecord",
     "GroupError", "RequestRejected", "CommandRejected", "ApiRejected", "NotAuthorized", "Unavailable", "OutcomeUnknown",
     "Unreachable", "Gap", "Reset", "SubscriptionRejected", "MailboxLost",
 ]  # fmt: skip
@@ -51,7 +51,6 @@ if TYPE_CHECKING:
         Withdrawal,
     )
     from orderbook.client.streams import AsyncStream
-    from orderbook.client.transport.mailboxes import MailboxSession
     from orderbook.exchange import Exchange
     from orderbook.protocol.market_data import Gap, Reset, ResumeToken, SubscriptionRejected
 else:

@@ -18,6 +18,7 @@ class Role(IntEnum):
     AUDITOR = 4  # reads all data
     SERVICE = 5  # sends the commands that the state machine reserves for a trusted program
     REQUESTER = 6  # sends the commands with which a less trusted program requests work from a service
+    PROXY = 7  # a program that sends commands in the name of any writer; see ``Request.proxy``
 
     @property
     def reads_everything(self) -> bool:

@@ -24,7 +24,6 @@ from orderbook.client.trading import AsyncTrading
 from orderbook.client.transport.addresses import LOCAL_NODES, node_urls
 from orderbook.client.transport.feed import Feed
 from orderbook.client.transport.http import ANSWER_BYTES
-from orderbook.client.transport.mailboxes import MailboxSession
 from orderbook.client.transport.proxies import proxy_for
 from orderbook.client.transport.remote import HISTORY_ROWS, Remote, Settings
 from orderbook.protocol.feed_frames import FeedKind
@@ -399,13 +398,6 @@ class AsyncClient(AsyncTrading):
         the group, so that it can be resumed.
         """
         return self._remote.open_session(**options)
-
-    def open_mailbox_session(self, *, cancel_on_disconnect: bool = False) -> MailboxSession:
-        """Return a session on a separate connection, with which a gateway owns mailboxes.
-
-        With ``cancel_on_disconnect``, its end cancels the orders that were delivered in it.
-        """
-        return self._remote.open_mailbox_session(cancel_on_disconnect)
 
     def _read(self, model: str, answer: Document, failure: type[GroupError] = GroupError) -> Any:
         """Read an answer. The models are imported here, because pydantic doubles the start time of a program."""

@@ -1,19 +1,22 @@
 """The protocol of the order stream between a client and a node.
 
 A frame is a msgpack array ``[kind, request, ...]``. ``request`` is a number that the client chooses. The node sends
-exactly one reply with this number to each request.
+exactly one reply with this number to each request, except to READ.
 
 Requests:
 
-==========  =====================================================
-kind        fields
-==========  =====================================================
-OPEN        timeout_ms, cancel_on_close
-BATCH       session, first, commands, acked, body, metadata or nil
-KEEP_ALIVE  session, acked
-CLOSE       session
-READ        trader, name, attached, start: see below
-==========  =====================================================
+==============  ====================================================================================================
+kind            fields
+==============  ====================================================================================================
+OPEN            timeout_ms, cancel_on_close
+BATCH           session, first, commands, acked, body, metadata or nil
+KEEP_ALIVE      session, acked
+CLOSE           session
+READ            trader, name, attached, start: see below
+FOR_TRADER      trader, issued, OPEN or BATCH or CLOSE: see below; its own request number is 0
+KEEP_ALL_ALIVE  [[session, acked, issued], ...]: one keep-alive for up to 1,024 sessions of a gateway
+SEVERAL         [request, ...]: up to 256 other requests; its own request number is 0
+==============  ====================================================================================================
 
 Replies:
 
@@ -27,12 +30,18 @@ REJECTED         outcome, detail: see ``sessions.state.Outcome``
 UNAVAILABLE      reason: the request was not executed
 OUTCOME_UNKNOWN  message: the request may have been executed
 SEVERAL          [reply, ...]: replies that were ready at the same time; its own request number is 0
-ITEMS            first, next_out, [item, ...]: the items of a mailbox from ``start``, or else from ``first``
+ITEMS            first, next_out, [item, ...], is_last: the next items of a mailbox, or else those from ``first``
 ===============  ===================================================================================================
 
-READ waits until a mailbox has the item ``start``. ``attached`` is the log index of the owner's ``Attach``; if that no
-longer holds, the reply is REJECTED. A further READ of the mailbox at this node ends a waiting one: with DONE if
-it comes from the same stream, and otherwise with UNAVAILABLE.
+Only the role ``gateway`` may send FOR_TRADER and KEEP_ALL_ALIVE, and it has no sessions of its own. ``issued`` is the
+time at which the gateway opened the session, in seconds since 1970. It takes the place of the ``iat`` of the trader's
+token: a later revocation of the trader ends the session.
+
+READ subscribes to the items of a mailbox from the number ``start`` on. The node sends them in ITEMS as they appear,
+until it has sent 200 or 64 KiB. That reply has ``is_last``, and the client sends the next READ when it has room. Every
+other reply ends the READ too. ``attached`` is the log index of the owner's ``Attach``; if that no longer holds, the
+reply is REJECTED. A further READ of the mailbox at this node ends the earlier one: with DONE if it comes from the same
+stream, and otherwise with UNAVAILABLE.
 
 Compatibility: a later version may append fields, which receivers ignore. A request of an unknown kind closes the
 connection. A client ignores a reply of an unknown kind, unless it waits for a reply with that request number.
@@ -51,12 +60,14 @@ import msgpack
 import msgspec
 from msgspec import Meta, Raw, Struct
 
-from raftgroup.lowlevel.client import MAX_BODY_BYTES, MAX_COMMANDS
+from raftgroup.lowlevel.client import MAX_BODY_BYTES, MAX_COMMANDS, MAX_PROXIED_SESSIONS, ProxiedSessions
 from raftgroup.packing import Number, PackedEvents
 
 SUBPROTOCOL = "orderbook.v1.msgpack"
 MAX_REQUEST_BYTES = MAX_BODY_BYTES + 8192
 MSGPACK_TYPE = "application/msgpack"  # the media type of an encoded batch in HTTP
+MAX_SEVERAL = 256
+_SEVERAL_BYTES = 8192  # a node processes a message of this size without a pause
 _MAX_METADATA_BYTES = 8192
 
 
@@ -66,6 +77,9 @@ class RequestKind(IntEnum):
     KEEP_ALIVE = 3
     CLOSE = 4
     READ = 5
+    FOR_TRADER = 6
+    KEEP_ALL_ALIVE = 7
+    SEVERAL = 8
 
 
 class ReplyKind(IntEnum):
@@ -124,6 +138,23 @@ class Read(_Frame, tag=RequestKind.READ.value):
     start: Number
 
 
+class ForTrader(_Frame, tag=RequestKind.FOR_TRADER.value):
+    trader: str
+    issued: Number
+    frame: Open | Batch | Close
+
+
+class KeepAllAlive(_Frame, tag=RequestKind.KEEP_ALL_ALIVE.value):
+    sessions: ProxiedSessions
+
+
+SingleRequest = Open | Batch | KeepAlive | Close | Read | ForTrader | KeepAllAlive
+
+
+class SeveralRequests(_Frame, tag=RequestKind.SEVERAL.value):
+    requests: Annotated[list[SingleRequest], Meta(max_length=MAX_SEVERAL)]
+
+
 class OpenedReply(_Frame, tag=ReplyKind.OPENED.value):
     session: int
     timeout_ms: int
@@ -156,9 +187,10 @@ class ItemsReply(_Frame, tag=ReplyKind.ITEMS.value):
     first: int
     next_out: int
     items: list[bytes]
+    is_last: bool
 
 
-RequestFrame = Open | Batch | KeepAlive | Close | Read
+RequestFrame = SingleRequest | SeveralRequests
 Reply = OpenedReply | AnswerReply | DoneReply | RejectedReply | UnavailableReply | OutcomeUnknownReply | ItemsReply
 
 
@@ -188,6 +220,9 @@ _ALLOWED = {
     "cancel_on_close": "true or false",
     "commands": f"an integer from 1 to {MAX_COMMANDS}",
     "body": f"at most {MAX_BODY_BYTES} bytes",
+    "frame": "an OPEN, a BATCH or a CLOSE",
+    "sessions": f"at most {MAX_PROXIED_SESSIONS} arrays [session, acked, issued]",
+    "requests": f"at most {MAX_SEVERAL} other requests",
 }
 _ANSWER = ReplyKind.ANSWER.value
 _PACKED_ANSWER = struct.Struct(">BB BQ BQ BI BI")  # an ANSWER up to its events, with numbers of fixed width
@@ -223,6 +258,19 @@ def pack_answer(request: int, log_index: int, first_ordinal: int, events: Sequen
 def join_replies(replies: list[bytes]) -> bytes:
     """Return one frame with all these replies."""
     return replies[0] if len(replies) == 1 else pack(ReplyKind.SEVERAL, 0, [*map(Raw, replies)])
+
+
+def join_requests(requests: list[bytes]) -> list[bytes]:
+    """Return few frames that contain all these requests, in their order."""
+    frames: list[list[Raw]] = []
+    bytes_left = 0
+    for request in requests:
+        if len(request) > bytes_left or len(frames[-1]) == MAX_SEVERAL:
+            frames.append([])
+            bytes_left = _SEVERAL_BYTES
+        frames[-1].append(Raw(request))
+        bytes_left -= len(request)
+    return [pack(RequestKind.SEVERAL, 0, several) for several in frames]
 
 
 def unpack_request(data: bytes) -> RequestFrame:

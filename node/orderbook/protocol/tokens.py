@@ -15,6 +15,8 @@ is accepted, whatever the header contains.
 
 Each key in the JWKS has ``roles``, for which it may sign, and ``max_ttl``, the most seconds from ``iat`` to ``exp``.
 The file of a private key repeats both in a line of JSON before its PEM. That copy only prevents mistakes.
+A key for ``gateway`` also signs for ``observer`` and ``trader``. A gateway reads with such tokens, and can act for any
+trader anyway.
 
 A group without authentication reads ``sub`` and ``role`` of an *unsigned* token (RFC 7519, section 6), so that a client
 can act as a trader there. ``TokenKeys`` never accepts such a token.
@@ -48,12 +50,14 @@ MAX_LIFETIME_SECONDS = 10 * 366 * 86400
 ROLES: Mapping[str, Role] = {
     "observer": Role.OBSERVER,
     "trader": Role.WRITER,
+    "gateway": Role.PROXY,
     "frontend": Role.REQUESTER,
     "wallet": Role.SERVICE,
     "auditor": Role.AUDITOR,
     "admin": Role.ADMIN,
 }
 ROLE_NAMES: Mapping[Role, str] = {role: name for name, role in ROLES.items()}
+_SIGNED_BY_GATEWAYS = ("observer", "trader")
 
 
 class Refusal(StrEnum):
@@ -106,14 +110,14 @@ class KeyLimits(NamedTuple):
 
     def problem(self, role: str, lifetime: float) -> str:
         """Return why the key may not sign such a token, or "" if it may."""
-        if role not in self.roles:
+        if role not in self.roles and not ("gateway" in self.roles and role in _SIGNED_BY_GATEWAYS):
             return f"the key may sign only for {', '.join(self.roles)}, not for {role}"
         if lifetime > self.max_ttl:
             return f"the key may sign only for a lifetime of up to {self.max_ttl} s, not {lifetime:.0f} s"
         return ""
 
 
-GATEWAY_LIMITS = KeyLimits(("observer", "trader"), 600)
+GATEWAY_LIMITS = KeyLimits(("gateway",), 600)
 
 
 class SigningKey(NamedTuple):

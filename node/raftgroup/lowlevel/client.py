@@ -17,14 +17,16 @@ from raftgroup.network.tls import (
     tls_failure,
     try_handshake,
 )
-from raftgroup.sessions.client import Answered, Opened, SessionClient, SessionLost
+from raftgroup.sessions.client import Answered, Opened, SessionClient, SessionLost, SessionTransport
 from raftgroup.sessions.envelope import (
     CLIENT_TYPES,
     JOINED_BODY_BYTES,
     MAX_BODY_BYTES,
     MAX_COMMANDS,
+    MAX_PROXIED_SESSIONS,
     EntryType,
     Proposal,
+    ProxiedSessions,
     Request,
     UnknownFormat,
 )
@@ -35,9 +37,10 @@ from raftgroup.streams.when import StreamWhen
 
 __all__ = [
     "AcceptedSocket", "Answered", "CLIENT_TYPES", "CLOSED_TYPES", "DialledSocket", "EntryType", "GroupError",
-    "JOINED_BODY_BYTES", "Location", "MAX_BODY_BYTES", "MAX_COMMANDS", "MAX_KEY_BYTES", "NotBootstrapped", "Opened",
-    "Outcome", "OutcomeUnknown", "PEER_NAME", "Proposal", "ReplaceableContext", "Request", "RequestRejected",
-    "Result", "SessionClient", "SessionLost", "StreamWhen", "Unavailable", "UnknownFormat",
+    "JOINED_BODY_BYTES", "Location", "MAX_BODY_BYTES", "MAX_COMMANDS", "MAX_KEY_BYTES", "MAX_PROXIED_SESSIONS",
+    "NotBootstrapped", "Opened", "Outcome", "OutcomeUnknown", "PEER_NAME", "Proposal", "ProxiedSessions",
+    "ReplaceableContext", "Request", "RequestRejected", "Result", "SessionClient", "SessionLost", "SessionTransport",
+    "StreamWhen", "Unavailable", "UnknownFormat",
     "client_listener_context", "describe_tls_error", "is_address", "is_key", "join_address", "peer_client_context",
     "peer_problem", "peer_server_context", "tls_failure", "try_handshake", "websocket_frame", "write_now",
 ]  # fmt: skip

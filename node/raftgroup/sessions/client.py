@@ -101,7 +101,10 @@ class _Batch(Struct):
 
 
 class SessionClient:
-    """Sends batches in a session. It opens the session with the first batch, and a new one if the session ends."""
+    """Sends batches in a session. It opens the session with the first batch, and a new one if the session ends.
+
+    Without ``keeps_alive``, the caller must keep the session alive. A proxy does that for all its sessions at once.
+    """
 
     def __init__(
         self,
@@ -113,6 +116,7 @@ class SessionClient:
         window: int = 64,
         max_waiting_bytes: int = 64 << 20,
         can_send: Callable[[], bool] = lambda: True,
+        keeps_alive: bool = True,
     ) -> None:
         self.session = 0  # its id, or 0 if none is open
         self.timeout_ms = timeout_ms  # as the group has granted it
@@ -120,6 +124,7 @@ class SessionClient:
         self._runtime = runtime
         self._transport = transport
         self._can_send = can_send
+        self._keeps_alive = keeps_alive
         self._requested_timeout_ms = timeout_ms
         self._cancel_on_close = cancel_on_close
         self._window = self._max_window = window
@@ -139,6 +144,11 @@ class SessionClient:
         self._retry: Timer | None = None
         self._keeping_alive: Timer | None = None
         self._answered_at = runtime.monotonic()
+
+    @property
+    def acked(self) -> int:
+        """The group may drop the results up to this command."""
+        return self._acked
 
     @property
     def unanswered(self) -> int:
@@ -418,7 +428,8 @@ class SessionClient:
     def _schedule_keep_alive(self) -> None:
         if self._keeping_alive is not None:
             self._keeping_alive.cancel()
-        self._keeping_alive = self._runtime.call_later(self.timeout_ms / 6000, self._keep_alive)
+        if self._keeps_alive:
+            self._keeping_alive = self._runtime.call_later(self.timeout_ms / 6000, self._keep_alive)
 
     def _keep_alive(self) -> None:
         """Send a keep-alive if no answer has arrived for a third of the timeout. Runs six times per timeout."""

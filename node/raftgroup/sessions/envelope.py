@@ -34,6 +34,7 @@ FORMAT = 1
 MAX_COMMANDS = 4096
 MAX_BODY_BYTES = 1 << 20
 MAX_PRINCIPAL_BYTES = 256
+MAX_PROXIED_SESSIONS = 1024  # of one keep-alive
 JOINED_BODY_BYTES = 2048  # a larger request gains little from sharing an entry
 
 _STAMP = struct.Struct(">BQQ")
@@ -65,13 +66,24 @@ class EntryType(IntEnum):
     ARCHIVE_CHANGED = 18  # the URL of the archive, or a hole in it; body: ``groups.state.archive_state.Change``
     DEMOTE = 19  # no commands are executed any more; body: msgpack str, the fence that was found, or empty
     UNDEMOTE = 20
+    KEEP_ALL_ALIVE = 21  # one keep-alive for many sessions of a proxy; body: ``ProxiedSessions``
 
 
 COMMAND_TYPES = frozenset((EntryType.COMMANDS, EntryType.PLAIN_COMMANDS, EntryType.KEYED_COMMANDS))
-CLIENT_TYPES = COMMAND_TYPES | {EntryType.OPEN_SESSION, EntryType.CLOSE_SESSION, EntryType.KEEP_ALIVE}
+_SESSION_TYPES = {EntryType.OPEN_SESSION, EntryType.CLOSE_SESSION, EntryType.KEEP_ALIVE, EntryType.KEEP_ALL_ALIVE}
+CLIENT_TYPES = COMMAND_TYPES | _SESSION_TYPES
+
+ProxiedSessions = Annotated[list[tuple[Number, Number, Number]], Meta(max_length=MAX_PROXIED_SESSIONS)]
+"""The fields ``session``, ``acked`` and ``issued`` that a keep-alive of each session would have."""
 
 
 class Request(Struct, array_like=True, gc=False):
+    """What a client asks of the group.
+
+    A proposal with the role ``PROXY`` has the writer as its principal, so that budgets and fair shares are those of the
+    writer. ``proxy`` then has the name of the proxy itself, and the time at which its own credential was issued.
+    """
+
     type: EntryType
     body: bytes = b""
     commands: Annotated[int, Meta(ge=0, le=MAX_COMMANDS)] = 0  # number of commands in the body
@@ -79,6 +91,7 @@ class Request(Struct, array_like=True, gc=False):
     first: Number = 0  # number of the first command in the session
     acked: Number = 0  # highest command number whose result the client has
     issued: Number = 0  # when the client's credential was issued, in seconds since 1970; 0 without one
+    proxy: tuple[str, Number] | None = None
 
 
 class Proposal(Struct, array_like=True, gc=False):

@@ -25,6 +25,7 @@ from orderbook.protocol.market_data import SubscriptionRejected
 from orderbook.protocol.order_frames import ReplyKind
 from orderbook.server.api.streams import feeds, order_stream
 from support.client.later_version import BOTH_VERSIONS, LaterVersion, unchanged
+from support.client.mailbox_owner import Owner
 from support.client.nodes import PAIR, SECONDS, Nodes, take
 
 LATER = 127  # as the code of a kind or of a value
@@ -138,16 +139,18 @@ async def test_an_unknown_reason_is_a_rejection_and_unknown_values_of_reads_are_
 
 
 async def test_a_mailbox_keeps_the_number_of_an_unknown_event(nodes, later) -> None:
-    session = nodes.client().open_mailbox_session()
+    session = Owner(nodes.gateway())
     [attached] = await session.send([Attach("desk", True, 1, trader="bob")])
     unknown = pack_event_item(7, (0, 5, 0), msgpack.packb([LATER, 0]), b"request")
-    later.change_reply = lambda reply: [*reply[:4], [unknown]] if reply[0] == ReplyKind.ITEMS else reply
+    later.change_reply = lambda reply: [*reply[:4], [unknown], True] if reply[0] == ReplyKind.ITEMS else reply
     order = PlaceOrder(Order(None, PAIR, "bid", 100, 1, client_order_id="a"))
     await session.send([Deliver("desk", 0, 2, 3, "request", order, "bob")])
     [item] = (await session.read(attached, 2)).items
     assert (item.number, item.event, item.text, item.is_admin) == (2, None, "", True)
     for items in ([b"short"], "no list"):
-        later.change_reply = lambda reply, items=items: [*reply[:4], items] if reply[0] == ReplyKind.ITEMS else reply
+        later.change_reply = lambda reply, items=items: (
+            [*reply[:4], items, True] if reply[0] == ReplyKind.ITEMS else reply
+        )
         with pytest.raises(GroupError, match=NAMES_BOTH):
             await session.read(attached, 2)
 

@@ -175,7 +175,10 @@ def test_a_long_token_is_rejected() -> None:
     [
         (("", "trader", "g", 60), "sub must be the trader's name"),
         (("a" * 257, "trader", "g", 60), "at most 256 bytes"),
-        (("a", "root", "g", 60), "role must be one of observer, trader, frontend, wallet, auditor, admin, not 'root'"),
+        (
+            ("a", "root", "g", 60),
+            "role must be one of observer, trader, gateway, frontend, wallet, auditor, admin, not",
+        ),
         (("a", "trader", "", 60), "aud must be the name"),
         (("a", "trader", "g", 0), "at least 1 second, not 0 s"),
     ],
@@ -262,3 +265,9 @@ def test_a_token_lives_between_a_second_and_ten_years(valid: float, invalid: flo
 def test_a_token_of_up_to_4096_bytes_is_parsed(size: int, message: str) -> None:
     with pytest.raises(TokenRefused, match=message):
         KEYS.verify("a" * size, "g", NOW)
+
+
+def test_the_key_of_a_gateway_signs_only_for_gateways_traders_and_observers() -> None:
+    allowed = [role for role in tokens.ROLES if not tokens.GATEWAY_LIMITS.problem(role, 60)]
+    assert allowed == ["observer", "trader", "gateway"]
+    assert tokens.KeyLimits(("observer", "trader"), 600).problem("gateway", 60)

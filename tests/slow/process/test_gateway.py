@@ -30,6 +30,7 @@ from orderbook.addons.gateway.keys import Keys
 from orderbook.book import CancelOrder, PlaceOrder
 from orderbook.client.credentials import trusting
 from orderbook.client.transport.feed import Feed
+from orderbook.client.transport.gateway_stream import GatewayStream
 from orderbook.client.transport.http import HttpConnection
 from orderbook.protocol.market_data import Gap
 from orderbook.protocol.tokens import GATEWAY_LIMITS, new_private_key, public_jwks, read_private_key
@@ -242,16 +243,16 @@ async def test_cancel_restrictions(spot: Spot) -> None:
 
 
 async def test_an_unknown_outcome_has_the_id_for_the_repeat(spot: Spot, monkeypatch: pytest.MonkeyPatch) -> None:
-    execute = AsyncClient.execute
+    execute = GatewayStream.execute
 
-    async def lose_answer(client: AsyncClient, command: Any, key: str | None = None) -> Any:
-        result = await execute(client, command, key=key)
+    async def lose_answer(stream: GatewayStream, trader: str, command: Any, *times: float) -> Any:
+        result = await execute(stream, trader, command, *times)
         if result.rejected or not isinstance(command, PlaceOrder):
             return result
         raise OutcomeUnknown("no answer")
 
     replacing = {"route": "POST order/cancelReplace", "cancelOrderId": 1, "cancelReplaceMode": "ALLOW_FAILURE"}
-    monkeypatch.setattr(AsyncClient, "execute", lose_answer)
+    monkeypatch.setattr(GatewayStream, "execute", lose_answer)
     for terms in ({}, replacing):
         unknown = await spot.alice.limit("BUY", 1, 100, **terms)
         check(unknown, code=-1007)
@@ -259,7 +260,7 @@ async def test_an_unknown_outcome_has_the_id_for_the_repeat(spot: Spot, monkeypa
         check(repeat, msg="Duplicate order sent.")
 
 
-async def test_a_busy_trader_needs_no_http_and_cancels_only_in_the_named_symbol(
+async def test_a_trader_needs_no_http_and_cancels_only_in_the_named_symbol(
     spot: Spot, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     call, paths = HttpConnection.call, list[str]()
@@ -269,12 +270,7 @@ async def test_a_busy_trader_needs_no_http_and_cancels_only_in_the_named_symbol(
         return await call(connection, method, path, **options)
 
     async def place_on_stream() -> Any:
-        async with asyncio.timeout(SECONDS):
-            while True:
-                paths.clear()
-                order = await spot.alice.limit("BUY", "0.1", 1, newClientOrderId=os.urandom(8).hex())
-                if not paths:
-                    return order
+        return await spot.alice.limit("BUY", "0.1", 1, newClientOrderId=os.urandom(8).hex())
 
     monkeypatch.setattr(HttpConnection, "call", record)
     gateway = await spot.another_gateway(request_weight=10**9, orders=10**9)
@@ -605,12 +601,12 @@ async def test_the_clients_port_can_use_tls(spot: Spot, tmp_path: Path) -> None:
 async def test_a_key_that_can_do_more_ends_the_gateway_and_prevents_its_start(spot: Spot, group: LocalGroup) -> None:
     file = group.nodes[0].directory.with_name("tokens.json")
     before = file.read_text()
-    wider = GATEWAY_KEY._replace(limits=GATEWAY_LIMITS._replace(roles=("observer", "trader", "wallet")))
+    wider = GATEWAY_KEY._replace(limits=GATEWAY_LIMITS._replace(roles=("gateway", "wallet")))
     file.write_text(public_jwks([MINTER.key, wider]))
     try:
         await until(lambda: spot.failures, "the end of the gateway")
-        assert "accepts the signing key for observer, trader, wallet" in str(spot.failures.pop())
-        with pytest.raises(UnsuitableGroup, match="--role observer --role trader --max-ttl 600s"):
+        assert "accepts the signing key for gateway, wallet" in str(spot.failures.pop())
+        with pytest.raises(UnsuitableGroup, match="--role gateway --max-ttl 600s"):
             await spot.another_gateway()
     finally:
         file.write_text(before)

@@ -100,6 +100,10 @@ class Market:
         """Send the following commands as a trader."""
         return self._as(name, Role.WRITER)
 
+    def as_gateway(self, trader: str) -> Market:
+        """Send the following commands as a gateway that acts for a trader."""
+        return self._as(trader, Role.PROXY)
+
     def as_observer(self, name: str) -> Market:
         return self._as(name, Role.OBSERVER)
 

@@ -29,7 +29,8 @@ from support.book.transfers import GUESTS, Transfers
 
 TRADERS = ("alice", "bob", "carol", "dave")
 _ROLE_WEIGHTS = {
-    Role.OBSERVER: 0.3, Role.AUDITOR: 0.2, Role.REQUESTER: 0.5, Role.WRITER: 9, Role.SERVICE: 1, Role.ADMIN: 89,
+    Role.OBSERVER: 0.3, Role.AUDITOR: 0.2, Role.REQUESTER: 0.5, Role.WRITER: 5, Role.PROXY: 4, Role.SERVICE: 1,
+    Role.ADMIN: 89,
 }  # fmt: skip
 PAIRS = ("ETH/USDC", "BTC/ETH")  # one asset is both a base and a quote
 ASSETS = ("ETH", "USDC", "BTC")

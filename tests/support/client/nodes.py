@@ -8,17 +8,24 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
+import aiohttp
+
 from orderbook import AsyncClient
 from orderbook.book import OrderBook, Resume
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.transport.gateway_stream import GatewayStream
+from orderbook.protocol.tokens import unsigned
 from orderbook.server.api.application import client_application
 from orderbook.server.api.http.access import OpenAccess
 from orderbook.server.api.streams.websockets import ClientSockets
 from orderbook.server.feeds.publisher import Feeds
 from raftgroup import Group, Network, ReplicaOptions
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.network.http_server import HttpServer
 from raftgroup.storage import StoreOptions
 from support.network.members import NETWORK
 from support.ports import free_ports
+from support.server.tokens import Minter
 
 PAIR = "ETH/USDC"
 NAMES = ("ada", "bea", "cyd")
@@ -34,9 +41,15 @@ SECONDS = 30.0
 
 
 class Nodes:
-    """Use it as ``async with Nodes(tmp_path) as nodes``. At the end, it checks that no member has failed."""
+    """Use it as ``async with Nodes(tmp_path) as nodes``. At the end, it checks that no member has failed.
 
-    def __init__(self, root: Path) -> None:
+    With a ``minter``, the nodes require its tokens.
+    """
+
+    def __init__(self, root: Path, minter: Minter | None = None) -> None:
+        self._minter = minter
+        self._gateways = AsyncExitStack()
+        self._failures: list[BaseException] = []  # of the gateways
         self.networks: dict[str, Network] = {}
         self.groups: dict[str, Group] = {}
         self.urls: dict[str, str] = {}
@@ -57,11 +70,13 @@ class Nodes:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         everyone = list(self.networks.values())
+        await self._gateways.aclose()
         for client in self._clients:
             await client.close()
         for name in list(self._running):
             await self.stop(name)
         assert error is not None or [network.failure for network in everyone] == [None] * len(everyone)
+        assert not self._failures
 
     async def start(self, name: str) -> None:
         stack = self._running[name] = AsyncExitStack()
@@ -73,8 +88,9 @@ class Nodes:
         self.groups[name] = await network.join(OrderBook([PAIR]), key=KEY, options=OPTIONS, storage=STORE)
         member = self.groups[name]._member
         runtime = member.setup.runtime
-        feeds, sockets = Feeds(runtime, member), ClientSockets(runtime, OpenAccess())
-        server = HttpServer(runtime, client_application(runtime, member, feeds, sockets=sockets))
+        access = self._minter.access() if self._minter else OpenAccess()
+        feeds, sockets = Feeds(runtime, member), ClientSockets(runtime, access)
+        server = HttpServer(runtime, client_application(runtime, member, feeds, access, sockets=sockets))
         stack.push_async_callback(server.close)
         stack.callback(sockets.close)
         stack.callback(feeds.close)
@@ -90,6 +106,15 @@ class Nodes:
             AsyncClient([self.urls[name] for name in names or NAMES], **{"timeout": SECONDS} | options)
         )
         return self._clients[-1]
+
+    def gateway(self, *names: str) -> GatewayStream:
+        """Return the stream of a gateway with the name "@gateway"."""
+        token = self._minter.token("gateway", "@gateway") if self._minter else unsigned("@gateway", "gateway")
+        http, urls = aiohttp.ClientSession(), [self.urls[name] for name in names or NAMES]
+        stream = GatewayStream(AsyncioRuntime(self._failures.append), http, urls, ClientCredentials(token))
+        self._gateways.push_async_callback(http.close)
+        self._gateways.push_async_callback(stream.close)
+        return stream
 
     async def leader(self) -> str:
         return await next(iter(self.groups.values())).when(SECONDS).leader()

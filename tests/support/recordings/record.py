@@ -20,8 +20,14 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl
 
+import aiohttp
+
 from orderbook import AsyncClient
 from orderbook.book import Append, Attach, Deliver, Order, PlaceOrder
+from orderbook.client.credentials import ClientCredentials
+from orderbook.client.transport.gateway_stream import KEEP_ALIVE_SECONDS, GatewayStream
+from orderbook.client.transport.mailboxes import MailboxSession
+from orderbook.protocol.tokens import unsigned
 from orderbook.server.local_group import LocalGroup
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.paths import ROOT
@@ -87,17 +93,25 @@ def archived_state(directory: Path, until: int) -> dict[str, Any]:
     return state
 
 
+async def _use_mailbox(client: AsyncClient, name: str) -> None:
+    failures: list[BaseException] = []
+    credentials = ClientCredentials(unsigned("@gateway", "gateway"))
+    async with aiohttp.ClientSession() as http:
+        stream = GatewayStream(AsyncioRuntime(failures.append), http, client.nodes, credentials)
+        session = MailboxSession(stream, "alice", lambda: None)
+        delivered = PlaceOrder(Order(None, PAIR, "bid", 1000, 1, client_order_id=name))
+        await session.send([Attach(name, True, 1), Deliver(name, 1, 2, 3, "a request", delivered)])
+        await asyncio.sleep(KEEP_ALIVE_SECONDS)  # so that the log has a keep-alive for all sessions
+        await session.send([Append(name, 2, "a text")])
+        await stream.close()
+    assert not failures
+
+
 async def _trade(client: AsyncClient, name: str) -> None:
     for trader in "alice", "bob", "carol":
         await client.deposit(trader, "100", "ETH")
         await client.deposit(trader, "100000", "USDC")
-    session, delivered = (
-        client.open_mailbox_session(),
-        PlaceOrder(Order(None, PAIR, "bid", 1000, 1, client_order_id=name)),
-    )
-    await session.send([Attach(name, True, 1, trader="alice"), Deliver(name, 1, 2, 3, "a request", delivered, "alice")])
-    await session.send([Append(name, 2, "a text", trader="alice")])
-    await session.close()
+    await _use_mailbox(client, name)
     await client.place("ask", PAIR, "2", "3005", trader="bob", client_order_id=name)
     await client.place("ask", PAIR, "5", "3010", trader="bob", display="1")
     await client.place("bid", PAIR, "1", "2990", trader="alice", time_in_force="gtd", expires=FAR_MS)

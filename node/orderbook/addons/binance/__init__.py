@@ -3,7 +3,7 @@
 The gateway is a client of the group and of the history. It stores nothing, so any gateway can answer any request.
 It computes in ticks, lots and units, and ``symbols`` reads and writes them as decimals with the client's ``Step``.
 
-    rest, websocket_api ─► endpoints ─┬─► trading ─► new_orders, reports ─┬─► venue ─► busy_traders ─► AsyncClient
+    rest, websocket_api ─► endpoints ─┬─► trading ─► new_orders, reports ─┬─► venue ─► GatewayStream, AsyncClient
                                       └─► market_data ────────────────────┘
     stream_sockets ◄── streams ◄──────┬── market, summaries ◄── public events, history
                                       └── user_data ◄────────── the events of one trader

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import Any, NamedTuple
 
+from orderbook.addons.binance.key_checks import window_has_passed
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import RateLimit
@@ -13,13 +15,14 @@ from orderbook.addons.gateway.keys import ApiKey
 from orderbook.book import Command, CommandResult
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Document
-from orderbook.client.errors import CommandRejected
+from orderbook.client.errors import CommandRejected, Unavailable
 
 
 class Call(NamedTuple):
     """A request that has passed authentication and rate limits. ``caller`` is None at a public endpoint.
 
     ``default_id`` is a client order id for an order without one. A replay of a signed request has the same.
+    ``send_by`` is the monotonic time at which its ``recvWindow`` ends.
     """
 
     parameters: Parameters
@@ -29,6 +32,7 @@ class Call(NamedTuple):
     rate_limits: tuple[RateLimit, RateLimit]  # of the weight, and of orders
     default_id: str
     reader: Reader
+    send_by: float = inf
 
     @property
     def key(self) -> ApiKey:
@@ -42,7 +46,15 @@ class Call(NamedTuple):
     async def execute(self, command: Command) -> CommandResult[int]:
         """Execute a command. Raises CommandRejected, with a result in ticks and lots."""
         self.parameters.reject_unread()
-        result: CommandResult[Any] = await self.venue.execute(self.key.trader, command)
+        venue = self.venue
+        try:
+            result: CommandResult[Any] = await venue.stream.execute(
+                self.key.trader, command, venue.timeout, self.send_by
+            )
+        except Unavailable as error:
+            if error.reason == "deadline":
+                raise window_has_passed() from error
+            raise
         if result.rejected:
             raise CommandRejected(result)
         return result

@@ -10,6 +10,7 @@ import logging
 import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager, nullcontext, suppress
+from math import inf
 from typing import Any, Literal, NamedTuple
 
 from aiohttp import web
@@ -145,7 +146,7 @@ class Dispatcher:
         lane = "cancels of " if endpoint.cancels else ""
         try:
             try:
-                key, default_id = self._authenticate(endpoint, request, now)
+                key, default_id, window = self._authenticate(endpoint, request, now)
                 signer = key if endpoint.access in ("read", "trade") else request.session
                 if signer is not None:
                     client = f"{'trader' if 'trade' in signer.rights else 'reader'} {signer.trader}"
@@ -158,7 +159,7 @@ class Dispatcher:
                 self._weight.charge(lane + client, endpoint.weight, now)
             self._orders.charge(client, endpoint.orders, now)
             rates, reader = (self._weight, self._orders), Reader(client, trader)
-            call = Call(request.parameters, key, self._venue, self._market, rates, default_id, reader)
+            call = Call(request.parameters, key, self._venue, self._market, rates, default_id, reader, began + window)
             async with nullcontext() if signer else self._as_stranger(client):
                 result = await self._handle(endpoint, call)
             if endpoint.cancels:  # the limit of orders bounds the cancels that succeed
@@ -228,8 +229,11 @@ class Dispatcher:
         parameters.reject_unread()  # for a query; ``Call.execute`` does it before a command
         return reports.in_form(result, parameters.text("newOrderRespType", "FULL")) if endpoint.orders else result
 
-    def _authenticate(self, endpoint: Endpoint, request: SpotRequest, now_ms: int) -> tuple[ApiKey | None, str]:
-        """Return the caller and ``Call.default_id``. A signature and a timestamp are checked even if not required."""
+    def _authenticate(self, endpoint: Endpoint, request: SpotRequest, now_ms: int) -> tuple[ApiKey | None, str, float]:
+        """Return the caller, ``Call.default_id``, and the seconds that are left of the ``recvWindow``.
+
+        A signature and a timestamp are checked even if they are not required.
+        """
         parameters, needs_signature = request.parameters, endpoint.access in ("read", "trade")
         session = request.session if request.key_name is None else None
         default_id = ""
@@ -240,11 +244,10 @@ class Dispatcher:
                 raise SpotError(Code.INVALID_SIGNATURE, "the signature does not match the request and the API key")
             default_id = key.id_of(signed)
         default_id = default_id or secrets.token_hex(11)
-        if "timestamp" in parameters or needs_signature:
-            check_timestamp(parameters, now_ms)
+        window = check_timestamp(parameters, now_ms) if "timestamp" in parameters or needs_signature else inf
         if endpoint.access == "public":
-            return None, default_id
+            return None, default_id, window
         key = self.usable(session or named_key(self.keys, request.key_name), request.http)
         require_right(key, "trade" if endpoint.access == "trade" else "read")
         mark_authenticated(request.http, key.trader)
-        return key, default_id
+        return key, default_id, window

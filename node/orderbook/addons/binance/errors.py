@@ -134,6 +134,12 @@ _FILTERS = {
     "too_many_open_orders": "EXCHANGE_MAX_NUM_ORDERS",
     "too_many_stops": "EXCHANGE_MAX_NUM_ALGO_ORDERS",
 }
+_NOT_NOW = {
+    Outcome.DEMOTED: "demoted",
+    Outcome.REVOKED: "token_revoked",  # a session that is opened later is valid
+    Outcome.TOO_MANY_SESSIONS: "too_many_sessions",
+    Outcome.TOO_MANY_OF_PRINCIPAL: "too_many_sessions",
+}
 
 
 def filter_failure(name: str, detail: str) -> SpotError:
@@ -148,11 +154,11 @@ def translate(error: GroupError) -> SpotError:
         if error.reason == "over_budget":
             return SpotError(Code.TOO_MANY_REQUESTS, "the trader's budget is used up", 429, retry_ms=RETRY_MS)
         return unavailable(error.reason)
-    if isinstance(error, RequestRejected) and error.outcome is Outcome.DEMOTED:
-        return unavailable("demoted")
+    if isinstance(error, RequestRejected) and error.outcome in _NOT_NOW:
+        return unavailable(_NOT_NOW[error.outcome])
     if isinstance(error, ApiRejected) and error.reason == "token_revoked":  # the gateway's next tokens are valid
         return unavailable(error.reason)
-    if isinstance(error, ApiRejected) and error.reason == "account_closed":
+    if isinstance(error, ApiRejected | CommandRejected) and error.reason == "account_closed":
         return SpotError(Code.KEY_REJECTED, "the account is closed", 401)
     if isinstance(error, CommandRejected):
         return _rejection(error.reason, f"rejected: {error}")

@@ -35,8 +35,11 @@ def check_use(key: ApiKey, address: str, now_ms: int) -> None:
         raise SpotError(Code.KEY_REJECTED, f"the API key does not allow the address {address}", 401)
 
 
-def check_timestamp(parameters: Parameters, now_ms: int) -> None:
-    """Reject a signed request that is older than its ``recvWindow``, or comes from the future."""
+def check_timestamp(parameters: Parameters, now_ms: int) -> float:
+    """Reject a signed request that is older than its ``recvWindow``, or comes from the future.
+
+    Return the seconds that are left of its window.
+    """
     window = parameters.decimal("recvWindow") if "recvWindow" in parameters else DEFAULT_WINDOW_MS
     if window > MAX_WINDOW_MS:
         raise SpotError(Code.INVALID_WINDOW, f"recvWindow must be at most {MAX_WINDOW_MS}")
@@ -47,3 +50,9 @@ def check_timestamp(parameters: Parameters, now_ms: int) -> None:
         raise SpotError(
             Code.INVALID_TIMESTAMP, f"{_TOO_LATE} (it is {age} ms old, and recvWindow is {float(window):g})"
         )
+    return float(window - age) / 1000
+
+
+def window_has_passed() -> SpotError:
+    """Return the error for a request that arrived in time, and then waited at the gateway."""
+    return SpotError(Code.INVALID_TIMESTAMP, f"{_TOO_LATE} (it has passed before the command could be sent)")

@@ -75,9 +75,7 @@ class Gateway(GatewayProcess):
 
     async def _load(self, cleanup: AsyncExitStack) -> None:
         summaries = Summaries(self._venue, self._market)
-        busy = self._venue.busy_traders
-        cleanup.push_async_callback(busy.close)
-        for job in (self._market.run, self._market.close_stale_streams, summaries.run, busy.run):
+        for job in (self._market.run, self._market.close_stale_streams, summaries.run):
             cleanup.callback(self._runtime.spawn(job(), job.__qualname__).cancel)
         await self._market.is_loaded.wait()
 

@@ -1,8 +1,8 @@
 """The handlers that place and cancel orders.
 
-Two kinds of retries are safe. If a node fails, ``AsyncClient`` repeats the command in its session or under its key,
-and the client notices nothing. If the gateway fails, the client repeats the order under its client order id, at
-any gateway; the group rejects a second one, and the error contains the first.
+Two kinds of retries are safe. If a node fails, the gateway repeats the command in the trader's session, and the client
+notices nothing. If the gateway fails, the client repeats the order under its client order id, at any gateway; the group
+rejects a second one, and the error contains the first.
 
 Handlers read from the group before their change, because a failed read is reported as "not executed".
 """

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
 import aiohttp
 
-from orderbook.addons.binance.busy_traders import BusyTraders
 from orderbook.addons.binance.recent_orders import RecentOrders
 from orderbook.addons.binance.symbols import Symbols
 from orderbook.addons.gateway.access import ATTEMPT_SECONDS, OBSERVER, Access, Issuer, UnsuitableGroup
-from orderbook.book import Command, CommandResult, Pairs
+from orderbook.book import Pairs
 from orderbook.book.messages.queries import PairView
 from orderbook.client.backend import Document
 from orderbook.client.credentials import ClientCredentials
@@ -51,15 +49,8 @@ class Venue(Access):
         self.strangers = RequestScheduler(runtime, STRANGERS_REQUESTS, STRANGERS_SECONDS)
         self.symbols = Symbols([], {})
         self._loading = asyncio.Lock()
-        self.busy_traders = BusyTraders(self.new_client)
         self.recent_orders = RecentOrders()
         self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()  # by reader
-
-    async def execute(self, trader: str, command: Command) -> CommandResult[int]:
-        """Execute a trader's command once, even if nodes fail. Raises GroupError."""
-        if (result := await self.busy_traders.execute(trader, command)) is not None:
-            return result
-        return await self.client(trader).execute(command, key=secrets.token_hex(16))
 
     async def read(self, query: Any, trader: str | None = None) -> Any:
         """Answer a query for a book or for balances. Raises GroupError if a recovery has removed them."""

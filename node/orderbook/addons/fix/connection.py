@@ -1,6 +1,6 @@
 """The I/O of one connection. It passes events to its ``Session``, and carries out what the session returns.
 
-    socket ─► Session ─► commands ─► the connection's session of the group
+    socket ─► Session ─► commands ─► the connection's session, on the stream of the gateway
     socket ◄─ Session ◄─ items ◄──── the mailbox, at any node
 
 No client can delay the others. Input is processed in slices, one in each turn of the event loop. Items are read only
@@ -29,7 +29,7 @@ from orderbook.addons.fix.session import Application, Session
 from orderbook.addons.fix.tags import MsgType, Tag
 from orderbook.addons.gateway.access import Access
 from orderbook.addons.gateway.keys import FixKey, SessionKind
-from orderbook.book import Command, MailboxItem, Orders, OrderState
+from orderbook.book import Command, MailboxItem, MailboxPage, Orders, OrderState
 from orderbook.client.errors import GroupError, MailboxLost, RequestRejected
 from orderbook.client.transport.mailboxes import MailboxSession
 from raftgroup.lowlevel.network import UNREAD_SECONDS, Accepted
@@ -78,7 +78,7 @@ class Connection(asyncio.Protocol):
         self._is_reading = True
         self._blocked_since: float | None = None  # the socket takes no more bytes
         self._batches: deque[tuple[list[Command], float, asyncio.Future[Any]]] = deque()  # without an answer
-        self._read: tuple[int, asyncio.Task[None]] | None = None  # of the mailbox, with its first number
+        self._waits_for_pairs = False  # a page names a listing that is not loaded yet
         self._tasks: set[asyncio.Task[None]] = set()
         self._is_due = False
         self._has_ended = False
@@ -150,7 +150,7 @@ class Connection(asyncio.Protocol):
             self._fail(error)
 
     def _fail(self, error: Exception) -> None:
-        """A trader can put anything into its own mailbox, so even an unexpected error must not end the process."""
+        """All sessions share this process, so even an unexpected error must end only this connection."""
         if isinstance(error, MailboxLost):
             self.session.close("session_lost", str(error))
         elif isinstance(error, GroupError):
@@ -167,8 +167,8 @@ class Connection(asyncio.Protocol):
         self.key = key
         self.accepted.authenticate(key.comp_id)
         logger.info("admitted a Logon", extra={"fields": {"address": self.accepted.address, "comp_id": key.comp_id}})
-        client = self._shared.access.client(key.trader)
-        self._mailbox = client.open_mailbox_session(cancel_on_disconnect=key.cancel_on_disconnect)
+        stream = self._shared.access.stream
+        self._mailbox = MailboxSession(stream, key.trader, self.wake, cancel_on_disconnect=key.cancel_on_disconnect)
         if key.kind is not SessionKind.MARKET_DATA:
             return _Trading(self, self._shared, key)
         self._subscriber = self._shared.market_data.open(partial(self.call, self.session.send), self.close)
@@ -184,6 +184,8 @@ class Connection(asyncio.Protocol):
         if self._input and not session.is_full:
             data, self._input = bytes(self._input[:SLICE_BYTES]), self._input[SLICE_BYTES:]
             self._guarded(session.received, data)
+        if self._blocked_since is None:
+            self._guarded(self._read_items)
         if (data := session.take_bytes()) and not transport.is_closing():
             transport.write(data)
             if transport.get_write_buffer_size() > UNSENT_BYTES:
@@ -194,11 +196,6 @@ class Connection(asyncio.Protocol):
         if session.closed:
             self._end(transport)
             return
-        if self._read is not None and self._read[0] != session.wanted:
-            self._read[1].cancel()
-            self._read = None
-        if self._read is None and session.wanted is not None and self._blocked_since is None:
-            self._read = session.wanted, self.start(self._read_items, session.wanted)
         if self._is_reading != (has_space := not self._input and not session.is_full) and not transport.is_closing():
             self._is_reading = has_space
             (transport.resume_reading if has_space else transport.pause_reading)()
@@ -222,12 +219,22 @@ class Connection(asyncio.Protocol):
         if not self.session.unanswered:
             self.is_settled.set()
 
-    async def _read_items(self, start: int) -> None:
-        assert self._mailbox is not None and self.session.attached is not None
-        page, pairs = await self._mailbox.read(self.session.attached, start), self._shared.pairs
-        if not all(map(pairs.suffices_for, page.items)):
-            await pairs.load()
-        self._read = None
+    def _read_items(self) -> None:
+        """Pass the items that have arrived to the session."""
+        session, pairs = self.session, self._shared.pairs
+        while (start := session.wanted) is not None and not self._waits_for_pairs:
+            assert self._mailbox is not None and session.attached is not None
+            if (page := self._mailbox.take(session.attached, start)) is None:
+                return
+            if all(map(pairs.suffices_for, page.items)):
+                session.read(start, page)
+            else:
+                self._waits_for_pairs = True
+                self.start(self._read_with_new_pairs, start, page)
+
+    async def _read_with_new_pairs(self, start: int, page: MailboxPage) -> None:
+        await self._shared.pairs.load()
+        self._waits_for_pairs = False
         self.session.read(start, page)
 
     def _end(self, transport: asyncio.Transport) -> None:

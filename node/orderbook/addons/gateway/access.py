@@ -1,4 +1,8 @@
-"""A gateway's access to the group: as an observer for market data, and with a trader's own token for all else."""
+"""A gateway's access to the group.
+
+All commands travel on one stream, with a token of the role ``gateway``. The gateway reads market data as an observer,
+and the data of an account with a token of its trader.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +13,15 @@ import aiohttp
 
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.credentials import ClientCredentials
+from orderbook.client.transport.gateway_stream import GatewayStream
 from orderbook.protocol import tokens
 from raftgroup.lowlevel.client import GroupError
 from raftgroup.runtime import Runtime
 
 OBSERVER = "@gateway"
 STREAM_OBSERVER = "@gateway-streams"  # its queries don't wait behind the requests of clients without a key
+ORDER_SENDER = "@gateway-orders"  # of the stream for commands, which must not wait behind either of them
+_ROLES = {None: "observer", STREAM_OBSERVER: "observer", ORDER_SENDER: "gateway"}
 TOKEN_SECONDS = tokens.GATEWAY_LIMITS.max_ttl
 # Together below the 10 s after which most clients give up, so that they receive the reason of a failure.
 TIMEOUT_SECONDS = 6.0
@@ -45,7 +52,7 @@ class Issuer:
     def token(self, trader: str | None) -> str:
         now = self._wall_ms() / 1000
         if trader not in self._issued or not 0 <= now - self._issued[trader][1] < TOKEN_SECONDS / 2:
-            subject, role = trader or OBSERVER, "observer" if trader in (None, STREAM_OBSERVER) else "trader"
+            subject, role = trader or OBSERVER, _ROLES.get(trader, "trader")
             self._issued[trader] = tokens.mint(self._key, subject, role, self._audience, TOKEN_SECONDS, now), now
         return self._issued[trader][0]
 
@@ -59,12 +66,14 @@ def credentials_of(trader: str | None, trust: ClientCredentials, issuer: Issuer 
         return trust.with_token(partial(issuer.token, trader), partial(issuer.forget, trader))
     if trader is None or trader == STREAM_OBSERVER:
         return trust
-    token = tokens.unsigned(trader, "trader")
+    token = tokens.unsigned(trader, _ROLES.get(trader, "trader"))
     return trust.with_token(lambda: token, lambda: None)
 
 
 class Access:
-    """Clients of the group for each trader; the trader None is the observer."""
+    """The ``stream`` for commands, and a client for the reads of each trader; the trader None is the observer."""
+
+    stream: GatewayStream
 
     def __init__(
         self,
@@ -83,20 +92,27 @@ class Access:
         self._issuer = issuer
         self._clients: dict[str | None, AsyncClient] = {}
 
+    def open_stream(self) -> GatewayStream:
+        """Connect ``stream`` in the background. The caller closes it."""
+        credentials = credentials_of(ORDER_SENDER, self._trust, self._issuer)
+        self.stream = GatewayStream(self.runtime, self._http, self._shuffled_nodes(), credentials)
+        return self.stream
+
     def client(self, trader: str | None = None) -> AsyncClient:
-        """Return a trader's client. It needs no closing: it shares the pool, and commands with keys open no session."""
+        """Return a trader's client. It needs no closing, because it shares the pool and opens no session."""
         if trader not in self._clients:
-            self._clients[trader] = self.new_client(trader)
+            self._clients[trader] = AsyncClient(
+                self._shuffled_nodes(),
+                credentials=credentials_of(trader, self._trust, self._issuer),
+                timeout=self.timeout,
+                attempt_timeout=ATTEMPT_SECONDS,
+                http=self._http,
+            )
         return self._clients[trader]
 
-    def new_client(self, trader: str | None) -> AsyncClient:
-        return AsyncClient(
-            self.runtime.random.sample(self._nodes, len(self._nodes)),  # spreads the traders over the nodes
-            credentials=credentials_of(trader, self._trust, self._issuer),
-            timeout=self.timeout,
-            attempt_timeout=ATTEMPT_SECONDS,
-            http=self._http,
-        )
+    def _shuffled_nodes(self) -> list[str]:
+        """Spread the gateways and their traders over the nodes."""
+        return self.runtime.random.sample(self._nodes, len(self._nodes))
 
     async def check_key(self) -> None:
         """Raise UnsuitableGroup unless each node that answers has exactly the needed limits for the signing key."""

@@ -137,6 +137,7 @@ class GatewayProcess(ABC):
         await self._load(cleanup)
         await self.access.check_key()
         cleanup.callback(self._runtime.spawn(self._watch_key(), "watch the limits of the key").cancel)
+        cleanup.push_async_callback(self.access.open_stream().close)
         cleanup.push_async_callback(self._stop)
         address = await self._listen()
         self._unready = ""
@@ -241,7 +242,7 @@ async def running(
     kind: Callable[[Runtime, aiohttp.ClientSession, S], G], runtime: Runtime, settings: S
 ) -> AsyncIterator[G]:
     """Run a gateway. Raises InvalidFile, OSError and UnsuitableGroup, which the runtime can also receive."""
-    connector = aiohttp.TCPConnector(limit=0)  # the feeds of traders must not use up the connections for orders
+    connector = aiohttp.TCPConnector(limit=0)  # the feeds of traders must not use up the connections for reads
     async with (
         aiohttp.ClientSession(connector=connector, ws_response_class=DialledSocket) as http,
         AsyncExitStack() as cleanup,

@@ -639,6 +639,7 @@ class Attach(Command):
     """Make the session the owner of a mailbox, and append an admin item. The first one creates the mailbox.
 
     ``number`` is that of the inbound message. With ``reset``, it must be 1, and the items are numbered from 1 again.
+    Only a gateway or an administrator may send it.
     """
 
     name: MailboxName

@@ -126,6 +126,7 @@ TRADER: Final = 2
 ADMIN: Final = 3
 WALLET: Final = 5
 FRONTEND: Final = 6
+GATEWAY: Final = 7
 
 # Sides
 BID: Final = 1

@@ -54,6 +54,8 @@ def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: s
     number, session, table = command.field(at.ATTACH_NUMBER), book.batch.session, book.mailboxes
     if not command.ends_at(at.ATTACH_RESET) or with_reports not in _FLAGS or reset not in _FLAGS or number < 1:
         return c.MALFORMED
+    if not book.batch.may_attach:
+        return book.explain(c.NOT_PERMITTED, "only a gateway or an administrator can attach a mailbox")
     if session is None:
         return book.explain(c.NOT_PERMITTED, "only a session can own a mailbox")
     if book.trader_named(trader).is_closed:

@@ -17,8 +17,8 @@ class Batch:
 
     __slots__ = (
         "duplicate", "duplicate_id", "first_ordinal", "has_overdue_orders", "has_token", "is_first_in_entry",
-        "label", "log_index", "matches_left", "matches_limit", "message", "principal", "role", "search_steps_left",
-        "session", "takers",
+        "label", "log_index", "matches_left", "matches_limit", "may_attach", "message", "principal", "role",
+        "search_steps_left", "session", "takers",
     )  # fmt: skip
 
     def __init__(self, principal: Name) -> None:
@@ -30,6 +30,7 @@ class Batch:
         self.principal = principal
         self.role: i64 = 0
         self.has_token = False
+        self.may_attach = False  # mailboxes are few, so a trader must not take them itself
         self.session: Session | None = None
         self.label = ""  # of the ``Deliver`` whose command is running
         # The bounds of its work

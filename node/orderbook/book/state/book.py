@@ -141,10 +141,11 @@ class Book:
         self.pending.left = self.pending.limit
 
     def act_for(self, principal: str, role: i64, session: i64) -> None:
-        """Set the sender of the following commands."""
+        """Set the sender of the following commands. Those of a gateway count as the commands of the trader."""
         batch = self.batch
         batch.principal = self.commands.intern(principal)
-        batch.role = role
+        batch.role = c.TRADER if role == c.GATEWAY else role
+        batch.may_attach = role in (c.GATEWAY, c.ADMIN)
         batch.session = self.session_for(session)
 
     def explain(self, reason: i64, message: str) -> i64:

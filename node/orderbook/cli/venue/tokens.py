@@ -22,6 +22,7 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 class RoleName(StrEnum):
     OBSERVER = "observer"
     TRADER = "trader"
+    GATEWAY = "gateway"
     FRONTEND = "frontend"
     WALLET = "wallet"
     AUDITOR = "auditor"
@@ -75,7 +76,7 @@ def keys(
     """Print public keys for the nodes' setting auth.keys.
 
     The output is a JSON Web Key Set (JWKS). The nodes enforce the roles and the longest lifetime of each key in it. A
-    gateway needs a key with --role observer --role trader --max-ttl 10m.
+    gateway needs a key with --role gateway --max-ttl 10m.
 
     Exit codes: 0 printed, 1 the file of a --new key already exists, 2 invalid key or arguments.
 

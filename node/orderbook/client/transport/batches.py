@@ -32,7 +32,7 @@ from orderbook.client.transport.order_stream import OrderStream
 from orderbook.protocol.order_frames import BatchAnswer
 from orderbook.protocol.versions import unreadable
 from raftgroup.backoff import Backoff
-from raftgroup.lowlevel.client import SessionClient
+from raftgroup.lowlevel.client import SessionClient, SessionTransport
 from raftgroup.runtime import Conditions, Runtime, Timer
 from raftgroup.tracing import Kind, Span, Tracer
 
@@ -46,11 +46,12 @@ _PACKER = msgpack.Packer()
 class _Call:
     """The commands of one call of ``submit``. They can be in several batches, which can end in any order."""
 
-    __slots__ = ("deadline", "error", "failed", "future", "results", "waiting")
+    __slots__ = ("deadline", "error", "failed", "future", "results", "send_by", "waiting")
 
-    def __init__(self, future: asyncio.Future[list[Any]], commands: int, deadline: float) -> None:
+    def __init__(self, future: asyncio.Future[list[Any]], commands: int, deadline: float, send_by: float) -> None:
         self.future = future
         self.deadline = deadline
+        self.send_by = send_by
         self.results: list[Any] = [None] * commands
         self.waiting = commands
         self.failed = 0
@@ -91,6 +92,9 @@ class Batches:
     """Sends commands over ``stream``. ``new_session`` creates a session on it, with the argument ``can_send``.
 
     ``read`` converts the answer to a batch into the result of each command. The default is ``results_of``.
+    ``transport`` is that of the sessions, if they don't use ``stream`` directly.
+
+    The owner of the stream closes it, and calls ``on_connection`` whenever it has connected or was refused.
     """
 
     def __init__(
@@ -101,10 +105,12 @@ class Batches:
         timeout: float,
         tracer: Tracer | None,
         read: Callable[[BatchAnswer, int], list[Any]] | None = None,
+        transport: SessionTransport | None = None,
     ) -> None:
         self._runtime = runtime
         self._loop = asyncio.get_running_loop()
         self._stream = stream
+        self._transport = transport or stream
         self._new_session = partial(new_session, can_send=self._can_send)
         self._session = self._new_session()
         self._timeout = timeout
@@ -123,7 +129,15 @@ class Batches:
         self._closing_retry: Timer | None = None
         self._backoff = Backoff(runtime.random)
         self._conditions = Conditions()
-        stream.on_connected = stream.on_refused = self._on_connection
+
+    @property
+    def session(self) -> SessionClient:
+        """The session of the next batch."""
+        return self._session
+
+    @property
+    def is_idle(self) -> bool:
+        return not self._next.rows and not self._pending
 
     @property
     def is_connected(self) -> bool:
@@ -133,14 +147,18 @@ class Batches:
     def node_version(self) -> str:
         return self._stream.node_version
 
-    def submit(self, commands: Sequence[Command], deadline: float = inf) -> asyncio.Future[list[Any]]:
+    def submit(
+        self, commands: Sequence[Command], deadline: float = inf, send_by: float = inf
+    ) -> asyncio.Future[list[Any]]:
         """Send commands after all earlier ones. They share a batch if they fit one.
 
         The future fails at the monotonic time ``deadline``. Without one, it waits as long as the group answers batches.
+        If the commands were not sent by the time ``send_by``, they never are, and it fails with Unavailable(deadline).
+
         Raises OverflowError, TypeError or ValueError if a command can't be encoded. Then none of them is sent.
         """
         rows = [pack_command(command.encoded()) for command in commands]
-        call = _Call(self._loop.create_future(), len(rows), deadline)
+        call = _Call(self._loop.create_future(), len(rows), deadline, send_by)
         if len(rows) > 1 and self._next.rows and not self._fit(rows):
             self._send()
         for index, row in enumerate(rows):
@@ -165,7 +183,7 @@ class Batches:
 
     async def settle(self, timeout: float) -> None:
         """Wait until no command can be executed any more. Raises Unreachable after ``timeout`` seconds."""
-        await self._wait_until(lambda: not self._next.rows and not self._pending, timeout)
+        await self._wait_until(lambda: self.is_idle, timeout)
 
     async def wait_for_abandoned(self, timeout: float) -> None:
         """Like ``settle``, but wait only for the commands of abandoned calls."""
@@ -185,7 +203,6 @@ class Batches:
                 await self.settle(min(CLOSE_SECONDS, self._timeout))
         finally:
             self._on_session_closed()
-            await self._stream.close()
 
     async def _wait_until(self, have_ended: Callable[[], bool], timeout: float) -> None:
         try:
@@ -199,7 +216,7 @@ class Batches:
         """A stream that the nodes refuse fails a batch at once, with the reason."""
         return (self._stream.is_connected and not self._closing) or self._stream.refusal is not None
 
-    def _on_connection(self) -> None:
+    def on_connection(self) -> None:
         if self._closing_retry is not None:
             self._closing_retry.cancel()
             self._request_closing()
@@ -222,11 +239,15 @@ class Batches:
         self._check_at(min(deadline, self._progress_at + self._timeout))
 
         def finalize() -> tuple[int, bytes]:
-            if deadline <= self._runtime.monotonic():
+            if deadline <= (now := self._runtime.monotonic()):
                 self._fail_late_calls()
             batch.is_sent = True
-            if not [call for call, _ in batch.slots if call.future.done()]:
+            unwanted = [call for call, _ in batch.slots if call.future.done() or call.send_by < now]
+            if not unwanted:
                 return len(batch.rows), body
+            for call in unwanted:
+                if not call.future.done():
+                    call.future.set_exception(Unavailable("deadline"))
             batch.keep(lambda call: not call.future.done())
             return len(batch.rows), batch.body()
 
@@ -332,7 +353,7 @@ class Batches:
 
     def _request_closing(self) -> None:
         self._closing_retry = None
-        self._stream.close_session(self._closing, self._on_closing_reply)
+        self._transport.close_session(self._closing, self._on_closing_reply)
 
     def _on_closing_reply(self, _answer: object, error: GroupError | None) -> None:
         is_hopeless = self._is_closed and self._stream.problems.keys() >= set(self._stream.addresses)

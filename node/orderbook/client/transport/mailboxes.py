@@ -1,13 +1,15 @@
 """``MailboxSession``: what a gateway needs to own a mailbox. docs/reference/mailboxes.md has the rules.
 
-Commands travel in a session on a separate order stream, and items are read on the same stream. A read waits for the
-next item and returns all that exist by then, usually in the frame that answers their command.
+Commands and items travel on the gateway's stream. The node sends new items by itself, usually in the frame that answers
+their command. It sends at most 200 before the session asks again, and the session asks only when its owner has taken
+them all. So an owner that is slow delays no other mailbox.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections import deque
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -24,42 +26,51 @@ from orderbook.book import (
 from orderbook.book.messages.mailbox_items import typed_item
 from orderbook.book.messages.raw_events import KIND, LAYOUTS, OFFSET
 from orderbook.client.errors import ApiRejected, GroupError, MailboxLost, RequestRejected, Unavailable
-from orderbook.client.transport.batches import CLOSE_SECONDS, Batches
-from orderbook.client.transport.order_stream import OrderStream
+from orderbook.client.transport.batches import CLOSE_SECONDS
+from orderbook.client.transport.gateway_stream import GatewayStream, TraderSession
 from orderbook.protocol.order_frames import BatchAnswer, ItemsReply
 from orderbook.protocol.versions import unreadable
-from raftgroup.lowlevel.client import SessionClient
-from raftgroup.runtime import Runtime
 
-TIMEOUT_MS = 5000  # after the death of a gateway, its mailboxes are in use for so long
-PING_SECONDS = 1.0  # a node without power must be noticed within that timeout
 TIMEOUT_SECONDS = 10.0
-REPLY_SECONDS = 2.5
 RETRY_SECONDS = 0.05  # of a read at a node that is behind
 
 Answer = MailboxChanged | Rejected
 
 
+class _Reading:
+    """The items that were requested under one ``Attach``, from one number on."""
+
+    def __init__(self, attached: MailboxChanged, start: int) -> None:
+        self.attached = attached
+        self.taken = start  # the next number
+        self.replies: deque[ItemsReply] = deque()  # that were not taken yet
+        self.is_requested = False
+
+
 class MailboxSession:
-    """A session of the group that owns mailboxes. ``AsyncClient.open_mailbox_session`` creates it.
+    """A session of the group that owns a mailbox of a trader.
 
+        session = MailboxSession(stream, "alice", on_change=wake)
         [attached] = await session.send([Attach("DESK", with_reports=True, number=1)])
-        async for page in session.follow(attached, attached.number + 1):
-            print(page.items)
+        page = session.take(attached, attached.number + 1)  # if this is None, try again after ``wake`` was called
 
-    It ends 5 seconds after its last contact with the group. All numbers are ticks, lots and units.
+    It ends 5 seconds after its last contact with the group. With ``cancel_on_disconnect``, its end cancels the orders
+    that were delivered in it. All numbers are ticks, lots and units.
     """
 
-    def __init__(self, runtime: Runtime, stream: OrderStream, cancel_on_disconnect: bool) -> None:
-        stream.ping_seconds, stream.reply_seconds = PING_SECONDS, REPLY_SECONDS
-        session = partial(SessionClient, runtime, stream, timeout_ms=TIMEOUT_MS, cancel_on_close=cancel_on_disconnect)
-        self.closed = False
+    def __init__(
+        self, stream: GatewayStream, trader: str, on_change: Callable[[], None], *, cancel_on_disconnect: bool = False
+    ) -> None:
         self._stream = stream
-        self._runtime = runtime
-        self._batches = Batches(runtime, stream, session, TIMEOUT_SECONDS, None, _first_events)
+        self._runtime = stream.runtime
+        self._session = TraderSession(
+            stream, trader, TIMEOUT_SECONDS, _first_events, cancel_on_close=cancel_on_disconnect
+        )
+        self._session.on_connection = self._on_change = on_change
+        self._batches = self._session.batches
         self._failure: BaseException | None = None
-        self._reads: set[asyncio.Future[Any]] = set()
-        self._watch = runtime.call_later(TIMEOUT_SECONDS, self._check_contact, 0)
+        self._reading: _Reading | None = None
+        self._watch = self._runtime.call_later(TIMEOUT_SECONDS, self._check_contact, stream.answers)
 
     def send(self, commands: Sequence[Command]) -> asyncio.Future[list[Answer]]:
         """Send up to 1,000 ``Attach``, ``Deliver`` and ``Append`` in one batch, after all earlier ones.
@@ -89,30 +100,43 @@ class MailboxSession:
         else:
             result.set_exception(error)
 
-    async def read(self, attached: MailboxChanged, start: int) -> MailboxPage:
-        """Return the items from the number ``start`` on. If there are none, wait for one.
+    def take(self, attached: MailboxChanged, start: int) -> MailboxPage | None:
+        """Return the items that have arrived from the number ``start`` on, or None. Then wait for ``on_change``.
 
-        ``attached`` is the answer to the last ``Attach``. Raises MailboxLost if that no longer holds, and Unavailable
-        after 10 to 20 seconds without contact with the group, or if another read of the mailbox begins.
+        ``attached`` is the answer to the last ``Attach``. If the ``first`` of the page is above ``start``, the items
+        before it were dropped. Raises MailboxLost if the ``Attach`` no longer holds, and Unavailable after 10 to 20
+        seconds without contact with the group.
         """
-        index, _ = attached.sequence
-        while self._failure is None:
-            self._reads.add(future := asyncio.get_running_loop().create_future())
-            self._stream.read(attached.trader, attached.name, index, start, partial(_settle, future))
-            try:
-                reply, error = await future
-            finally:
-                self._reads.remove(future)
-            if isinstance(reply, ItemsReply):
-                return MailboxPage(self._items_of(reply, start), reply.first, reply.next_out, index)
-            if isinstance(error, ApiRejected):
-                raise error
-            if isinstance(error, RequestRejected):
-                raise MailboxLost from error
-            if error is None:
-                raise Unavailable("stopped")
-            await asyncio.sleep(RETRY_SECONDS)
-        raise self._failure
+        reading = self._reading
+        if reading is None or reading.attached is not attached or reading.taken != start:
+            reading = self._reading = _Reading(attached, start)
+        if reading.replies:
+            reply = reading.replies.popleft()
+            reading.taken = max(start, reply.first) + len(reply.items)
+            return MailboxPage(self._items_of(reply, start), reply.first, reply.next_out, attached.sequence[0])
+        if self._failure is not None:
+            raise self._failure
+        if not reading.is_requested and self._stream.is_connected:
+            reading.is_requested = True
+            done = partial(self._on_reply, reading)
+            self._stream.read(attached.trader, attached.name, attached.sequence[0], start, done)
+        return None
+
+    def _on_reply(self, reading: _Reading, reply: ItemsReply | None, error: GroupError | None) -> None:
+        if reading is not self._reading:
+            return
+        if reply is not None:
+            reading.replies.append(reply)
+            reading.is_requested = not reply.is_last
+            self._on_change()
+        elif isinstance(error, RequestRejected):
+            self._fail(error if isinstance(error, ApiRejected) else MailboxLost())
+        else:
+            self._runtime.call_later(RETRY_SECONDS, self._read_again, reading)
+
+    def _read_again(self, reading: _Reading) -> None:
+        reading.is_requested = False
+        self._on_change()
 
     def _items_of(self, reply: ItemsReply, start: int) -> list[MailboxItem]:
         try:
@@ -121,39 +145,24 @@ class MailboxSession:
             raise GroupError(unreadable(error, self._stream.node_version)) from error
 
     def _check_contact(self, earlier_answers: int) -> None:
-        """Even an idle session has answers, to its keep-alives."""
+        """Even an idle session has answers, to the keep-alives of its stream."""
         if self._stream.answers == earlier_answers:
             self._fail(Unavailable("not_online"))
         self._watch = self._runtime.call_later(TIMEOUT_SECONDS, self._check_contact, self._stream.answers)
 
     def _fail(self, error: GroupError) -> None:
         self._failure = self._failure or error
-        for future in self._reads:
-            if not future.done():
-                future.set_exception(error)
-
-    async def follow(self, attached: MailboxChanged, start: int) -> AsyncIterator[MailboxPage]:
-        """Yield all items from ``start`` on, also if nodes fail. Raises the errors of ``read``.
-
-        If the ``first`` of a page is above the next expected number, the items before it were dropped.
-        """
-        while True:
-            page = await self.read(attached, start)
-            start = max(start, page.first) + len(page.items)
-            yield page
+        self._on_change()
 
     async def close(self) -> None:
-        """Wait briefly for the answers to what was sent, and end the session. This frees its mailboxes."""
-        if self.closed:
-            return
-        self.closed = True
+        """Wait briefly for the answers to what was sent, and end the session. This frees its mailbox."""
         self._watch.cancel()
         self._fail(Unavailable("stopped"))
         try:
             with suppress(Unavailable):
                 await self._batches.settle(CLOSE_SECONDS)
         finally:
-            await self._batches.close()
+            await self._session.close()
 
 
 def _first_events(answer: BatchAnswer, commands: int) -> list[Any]:
@@ -164,8 +173,3 @@ def _first_events(answer: BatchAnswer, commands: int) -> list[Any]:
     if len(firsts) != commands:
         raise ValueError("a command has no event that this client knows")
     return firsts
-
-
-def _settle(future: asyncio.Future[Any], reply: Any, error: GroupError | None) -> None:
-    if not future.done():
-        future.set_result((reply, error))

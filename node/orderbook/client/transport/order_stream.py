@@ -64,7 +64,7 @@ CHECK_SECONDS = 0.5
 GROUP_REASONS = ("overloaded", "over_budget", "transferring")  # of Unavailable; other nodes would reply the same
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
-_BATCH, _READ, _BINARY = RequestKind.BATCH.value, RequestKind.READ.value, aiohttp.WSMsgType.BINARY
+_BATCH, _BINARY = RequestKind.BATCH.value, aiohttp.WSMsgType.BINARY
 _logger = logging.getLogger("orderbook.client")
 
 
@@ -105,7 +105,7 @@ class OrderStream:
         self._warning = ""  # the last one, so that it is logged once
         self._next_request = 1
         self._waiting: dict[int, Answered] = {}  # by request
-        self._reads: dict[int, tuple[Answered, bytes]] = {}  # by request
+        self._reads: dict[int, Answered] = {}  # the requests READ, which have no deadline and several replies
         self._checks: deque[tuple[float, int]] = deque()  # (time, next request) at each recent check
         self._queue: deque[bytes] = deque()
         self._queued = asyncio.Event()
@@ -142,14 +142,6 @@ class OrderStream:
 
     def close_session(self, session: int, done: Answered) -> None:
         self._request(done, pack(RequestKind.CLOSE, self._next_request, session))
-
-    def read(self, trader: str, name: str, attached: int, start: int, done: Answered) -> None:
-        """Wait for the items of a mailbox. The request has no deadline, and is repeated on each new connection."""
-        message = pack(_READ, self._next_request, trader, name, attached, start)
-        self._reads[self._next_request] = done, message
-        self._next_request += 1
-        if self.is_connected:
-            self._send(message)
 
     def _request(self, done: Answered, message: bytes) -> None:
         """Queue a request. Those of one iteration of the event loop are written together."""
@@ -211,7 +203,6 @@ class OrderStream:
                 self._failed_attempts += 1
                 if self._refused_by_node is not None and self._failed_attempts >= len(self.addresses):
                     self.refusal, self._refused_by_node = self._refused_by_node, None
-                    self._refuse_reads()
                     self.on_refused()
             await asyncio.sleep(backoff.next())
 
@@ -232,7 +223,7 @@ class OrderStream:
     async def _use(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         """Send requests and receive replies until the connection ends."""
         self.connections += 1
-        self._queue = deque(message for _, message in self._reads.values())
+        self._queue = deque()
         self._unavailable_since = None
         self.is_connected = True
         tasks = [asyncio.ensure_future(self._write(socket)), asyncio.ensure_future(self._check(socket))]
@@ -263,7 +254,7 @@ class OrderStream:
     async def _check(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         """Close the connection if the node doesn't reply in time, or only with Unavailable."""
         while True:
-            # All streams of a process wake at the same time, which is far cheaper for a gateway with hundreds.
+            # All streams of a process wake at the same time, which is far cheaper for a program with hundreds.
             await asyncio.sleep(1.01 * CHECK_SECONDS - self._runtime.monotonic() % CHECK_SECONDS)
             now = self._runtime.monotonic()
             is_unavailable = self._unavailable_since is not None and now - self._unavailable_since > UNAVAILABLE_SECONDS
@@ -284,22 +275,23 @@ class OrderStream:
         """Fail all requests, because the unreadable frame can contain the reply to any of them."""
         problem = self.problems[self.address] = unreadable(error, self.node_version)
         self.is_connected, self.refusal = False, _incompatible(problem)
+        self._fail_reads(self.refusal)
         self._fail_all(problem)
-        self._refuse_reads()
         self.on_refused()  # the session retries at once, and gets the refusal
         self.refusal = None  # later requests wait for the next connection
 
-    def _refuse_reads(self) -> None:
+    def _fail_reads(self, error: GroupError) -> None:
         reads, self._reads = self._reads, {}
-        for done, _ in reads.values():
-            done(None, self.refusal)
+        for done in reads.values():
+            done(None, error)
 
     def _on_reply(self, reply: Reply) -> None:
         done = self._waiting.pop(reply.request, None)
         if done is None:
             if reply.request not in self._reads:
                 return
-            done, _ = self._reads.pop(reply.request)
+            has_more = isinstance(reply, ItemsReply) and not reply.is_last
+            done = self._reads[reply.request] if has_more else self._reads.pop(reply.request)
         if type(reply) is not UnavailableReply:
             self._unavailable_since = None
             self.problems.clear()
@@ -344,6 +336,7 @@ class OrderStream:
         waiting, self._waiting = self._waiting, {}
         for done in waiting.values():
             done(None, OutcomeUnknown(why))
+        self._fail_reads(Unavailable("not_online"))
 
 
 def _incompatible(problem: str) -> ApiRejected:

@@ -32,7 +32,6 @@ from orderbook.client.transport.background import SHUTDOWN_SECONDS
 from orderbook.client.transport.batches import BATCH_COMMANDS, Batches
 from orderbook.client.transport.feed import Feed
 from orderbook.client.transport.http import Document, HttpConnection
-from orderbook.client.transport.mailboxes import MailboxSession
 from orderbook.client.transport.order_stream import OrderStream
 from orderbook.client.transport.proxies import request_class
 from orderbook.client.transport.websockets import WebSocketFeedSource
@@ -75,7 +74,7 @@ class Remote:
         self._batches: Batches | None = None
         self._feeds: list[Feed[Any]] = []
         self._sessions: list[tuple[SessionClient, OrderStream]] = []
-        self._mailbox_sessions: list[MailboxSession] = []
+        self._stream: OrderStream | None = None  # of ``_batches``
         self._loop: asyncio.AbstractEventLoop | None = None
         self._lifetime: AsyncGenerator[None, None] | None = None
         self._timeout = settings.timeout or settings.attempt_timeout
@@ -143,6 +142,8 @@ class Remote:
                 cancel_on_close=settings.cancel_on_disconnect,
             )
             self._batches = Batches(self._runtime, stream, new_session, self._timeout, settings.tracer)
+            stream.on_connected = stream.on_refused = self._batches.on_connection
+            self._stream = stream
         return self._batches
 
     async def settle(self) -> None:
@@ -267,11 +268,6 @@ class Remote:
         self._sessions.append((session, stream))
         return session
 
-    def open_mailbox_session(self, cancel_on_disconnect: bool) -> MailboxSession:
-        session = MailboxSession(self._runtime, self._order_stream(), cancel_on_disconnect)
-        self._mailbox_sessions = [*(each for each in self._mailbox_sessions if not each.closed), session]
-        return session
-
     def principal(self) -> str:
         return self.settings.credentials.subject
 
@@ -325,8 +321,11 @@ class Remote:
         for session, stream in self._sessions:
             session.stop()
             await stream.close()
-        if closing := [each.close() for each in (*self._mailbox_sessions, self._batches) if each is not None]:
-            await asyncio.gather(*closing)
+        if self._batches is not None and self._stream is not None:
+            try:
+                await self._batches.close()
+            finally:
+                await self._stream.close()
 
     def _time_left(self, started: float) -> float:
         return started + self._timeout - self.monotonic()

@@ -1,14 +1,18 @@
-"""The node's side of the order stream: pass a client's requests to the group, and send exactly one reply to each.
+"""The node's side of the order stream: pass a client's requests to the group, and send their replies.
 
 A client may send many requests without waiting for replies. Requests beyond the budget of its principal get the reply
 Unavailable (``over_budget``), and don't enter the log. A malformed message closes the connection.
+
+A gateway names a trader in each request. That trader is then the principal, so it has the same budget and the same
+share as on a stream of its own.
 
 Replies that are ready in the same iteration of the event loop are sent together.
 
 Most of the cost of a single order is that of its proposal and of the write of its reply. While the member is behind,
 a stream with a few commands in progress therefore leaves its next messages unread until those are answered. The
 messages that have gathered then share a proposal and a write. This doesn't delay a client that sends large batches, or
-one that waits for each answer, unless that answer was ``overloaded``.
+one that waits for each answer, unless that answer was ``overloaded``. The stream of a gateway never waits like this,
+because one trader would delay all others.
 """
 
 from __future__ import annotations
@@ -23,9 +27,23 @@ import msgspec
 from msgspec import Struct
 
 from orderbook.protocol import order_frames as frames
-from orderbook.protocol.order_frames import Batch, Close, KeepAlive, MalformedRequest, Open, Read, RejectedReply, Reply
+from orderbook.protocol.order_frames import (
+    Batch,
+    Close,
+    ForTrader,
+    ItemsReply,
+    KeepAlive,
+    KeepAllAlive,
+    MalformedRequest,
+    Open,
+    Read,
+    RejectedReply,
+    Reply,
+    SeveralRequests,
+)
+from orderbook.protocol.tokens import subject_problem
 from orderbook.server.connection import ClientConnection
-from orderbook.server.orders.mailbox_readers import PAGE_BYTES, MailboxReaders
+from orderbook.server.orders.mailbox_readers import MailboxReaders
 from raftgroup.lowlevel.client import JOINED_BODY_BYTES, EntryType, GroupError, Outcome, Request, Result, Unavailable
 from raftgroup.lowlevel.member import GroupMember, ReplicatedState
 from raftgroup.roles import READ_ONLY, Role
@@ -77,6 +95,8 @@ class OrderEntry:
         self._readers = readers
         self._has_read = False
         self._issued = issued
+        self._proxy = (connection.principal, issued) if connection.role is Role.PROXY else None
+        self._may_write = connection.role not in READ_ONLY and self._proxy is None  # in its own name
         self.connection = connection
         self.encoding = encoding
         self.is_disconnected = False
@@ -91,7 +111,7 @@ class OrderEntry:
     def must_gather(self) -> bool:
         """Return whether the caller must await ``gather`` before it passes on the next message."""
         replica = self._group.replica
-        if replica is None or not replica.proposals.is_behind:
+        if replica is None or not replica.proposals.is_behind or self._proxy is not None:
             self._rejected = 0
             return False
         return not self._has_gathered and 0 < self._commands + self._rejected < MANY_COMMANDS
@@ -120,55 +140,73 @@ class OrderEntry:
             self._gathered.set()
 
     def on_message(self, data: bytes | str) -> None:
-        connection, replica = self.connection, self._group.replica
         try:
             frame = self.encoding.request(data)
         except MalformedRequest as error:
             self._flush()
-            connection.close(f"malformed request: {error}")
+            self.connection.close(f"malformed request: {error}")
             return
-        self._statistics.requests += 1
-        self._unanswered += 1
-        if connection.role in READ_ONLY:
-            self._reply(RejectedReply(frame.request, Outcome.NOT_PERMITTED, 0))
-        elif replica is None:
+        requests = frame.requests if isinstance(frame, SeveralRequests) else (frame,)
+        self._statistics.requests += len(requests)
+        self._unanswered += len(requests)
+        for request in requests:
+            if isinstance(request, ForTrader):
+                self._submit_for_trader(request)
+            elif isinstance(request, Read):
+                self._read(request)
+            elif self._proxy is not None if isinstance(request, KeepAllAlive) else self._may_write:
+                self._submit(request, self.connection.principal, self._issued)
+            else:
+                self._reply(RejectedReply(request.request, Outcome.NOT_PERMITTED, 0))
+
+    def _submit_for_trader(self, request: ForTrader) -> None:
+        trader = request.trader
+        if self._proxy is None or subject_problem(trader) or trader[0] == "@":  # programs have such names
+            self._reply(RejectedReply(request.frame.request, Outcome.NOT_PERMITTED, 0))
+        else:  # in a group without tokens, no name can be revoked
+            self._submit(request.frame, trader, max(request.issued, 1) if self._issued else 0)
+
+    def _submit(self, frame: Open | Batch | KeepAlive | KeepAllAlive | Close, principal: str, issued: int) -> None:
+        replica, role = self._group.replica, self.connection.role
+        if replica is None:
             self._reply(frames.UnavailableReply(frame.request, "not_online"))
-        elif isinstance(frame, Read):
-            self._read(frame)
         elif not isinstance(frame, Batch):
-            replica.submit(
-                connection.principal,
-                connection.role,
-                _request_of(frame, self._issued),
-                partial(self.reply_without_events, frame.request),
-            )
+            request = _request_of(frame)
+            request.issued, request.proxy = issued, self._proxy
+            replica.submit(principal, role, request, partial(self.reply_without_events, frame.request))
         elif replica.state.machine.holds(frame.body, frame.commands):
             request = Request(
-                _COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked, self._issued
+                _COMMANDS, frame.body, frame.commands, frame.session, frame.first, frame.acked, issued, self._proxy
             )
-            done = _SubmittedBatch(self, replica.state, frame.request, frame.commands).ended
+            done = _SubmittedBatch(self, replica.state, principal, frame.request, frame.commands).ended
             context = None if replica.spans is None else frame.trace_context()
             # Finding out whether a batch is urgent takes time, and matters only if ``Overload`` could reject it.
             may_be_rejected = replica.proposals.is_behind and len(frame.body) <= JOINED_BODY_BYTES
             urgent = may_be_rejected and replica.state.machine.is_urgent(frame.body, frame.commands)
             self._commands += frame.commands
-            replica.submit(connection.principal, connection.role, request, done, context, urgent)
+            replica.submit(principal, role, request, done, context, urgent)
         else:
             self._reply(RejectedReply(frame.request, Outcome.MALFORMED, 0))
 
     def _read(self, frame: Read) -> None:
-        role = self.connection.role
-        if role is not Role.ADMIN and (role is not Role.WRITER or frame.trader != self.connection.principal):
-            self._reply(RejectedReply(frame.request, Outcome.NOT_PERMITTED, 0))
-        elif self.connection.queued_bytes > PAGE_BYTES:  # otherwise a few requests could fill the queue of each stream
-            self._reply(frames.UnavailableReply(frame.request, "over_budget"))
-        else:
+        if self.connection.role in (Role.PROXY, Role.ADMIN):
             self._has_read = True
-            self._readers.read(self._reply, frame)
+            self._readers.read(self, frame)
+        else:
+            self._reply(RejectedReply(frame.request, Outcome.NOT_PERMITTED, 0))
+
+    @property
+    def queued_bytes(self) -> int:
+        return self.connection.queued_bytes
+
+    def reply_to_read(self, reply: Reply) -> None:
+        if isinstance(reply, ItemsReply) and not reply.is_last:  # the READ is still unanswered after it
+            self._unanswered += 1
+        self.send(self.encoding.reply(reply))
 
     def close(self) -> None:
         if self._has_read:
-            self._readers.leave(self._reply)
+            self._readers.leave(self)
 
     def reply_without_events(self, number: int, result: Result | None, error: GroupError | None) -> None:
         if isinstance(error, Unavailable):
@@ -205,6 +243,7 @@ class _SubmittedBatch(Struct, gc=False):
 
     entry: OrderEntry
     state: ReplicatedState
+    principal: str
     number: int  # of the request
     commands: int
 
@@ -214,14 +253,15 @@ class _SubmittedBatch(Struct, gc=False):
         if result is None or result.outcome is not _OK:
             entry.reply_without_events(self.number, result, error)
         elif not entry.is_disconnected:
-            machine, client = self.state.machine, entry.connection
-            events = machine.visible(result.events, result.start, client.principal, client.role)
+            events = self.state.machine.visible(result.events, result.start, self.principal, entry.connection.role)
             entry.send(entry.encoding.answer(self.number, result.log_index, result.ordinal + result.start, events))
 
 
-def _request_of(frame: Open | KeepAlive | Close, issued: int) -> Request:
+def _request_of(frame: Open | KeepAlive | KeepAllAlive | Close) -> Request:
     if isinstance(frame, Open):
-        return Request(EntryType.OPEN_SESSION, msgpack.packb([frame.timeout_ms, frame.cancel_on_close]), issued=issued)
+        return Request(EntryType.OPEN_SESSION, msgpack.packb([frame.timeout_ms, frame.cancel_on_close]))
     if isinstance(frame, KeepAlive):
-        return Request(EntryType.KEEP_ALIVE, session=frame.session, acked=frame.acked, issued=issued)
-    return Request(EntryType.CLOSE_SESSION, session=frame.session, issued=issued)
+        return Request(EntryType.KEEP_ALIVE, session=frame.session, acked=frame.acked)
+    if isinstance(frame, KeepAllAlive):
+        return Request(EntryType.KEEP_ALL_ALIVE, msgpack.packb(frame.sessions))
+    return Request(EntryType.CLOSE_SESSION, session=frame.session)

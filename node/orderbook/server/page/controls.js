@@ -5,7 +5,7 @@ import { byId, element, mark, write } from "./elements.js";
 const SHOWN_MS = 6000;
 const KEPT = 20;
 const READING_MS = 500; // an earlier click after the question appears is probably the second one of a double click
-const ROLES = ["observer", "trader", "frontend", "wallet", "auditor", "admin"];
+const ROLES = ["observer", "trader", "gateway", "frontend", "wallet", "auditor", "admin"];
 
 /** Connect tabs, dialogs without data, and shortcuts. A shortcut presses the element that has its key in `data-key`.
  *  `onShown()` is called when another panel has become visible. */

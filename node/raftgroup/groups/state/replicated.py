@@ -23,6 +23,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import msgpack
+import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -40,7 +41,15 @@ from raftgroup.groups.state.archive_state import (
 from raftgroup.groups.state.settings import Settings, changed, restored, shares
 from raftgroup.packing import PackedEvents, concatenated, in_chunks, shown, unpack
 from raftgroup.roles import READ_ONLY, Role
-from raftgroup.sessions.envelope import EntryType, Proposal, Request, UnknownFormat, decode_entry, first_proposal
+from raftgroup.sessions.envelope import (
+    EntryType,
+    Proposal,
+    ProxiedSessions,
+    Request,
+    UnknownFormat,
+    decode_entry,
+    first_proposal,
+)
 from raftgroup.sessions.idempotency_keys import MAX_DIGEST_BYTES, MAX_KEY_BYTES, IdempotencyKeys
 from raftgroup.sessions.state import (
     EVENT_BYTES,
@@ -61,7 +70,7 @@ RECOVERY_SHIFT = 43  # session id = recovery number << 43 | log index of the OPE
 MAX_RECOVERY_NUMBER = (1 << 20) - 1
 MAX_MARKS = 256  # of present and former members; the lowest ones are dropped
 KEPT_CHECKS = 16
-_WRITER = Role.WRITER
+_WRITER, _PROXY = Role.WRITER, Role.PROXY
 _SET_MACHINE_VERSION = EntryType.SET_MACHINE_VERSION
 
 Sender = tuple[int, str, int]  # the ordinal at which the events of a request begin, its principal and its role
@@ -77,7 +86,7 @@ class Applied(Struct, gc=False):
     proposals: Sequence[Proposal] = ()
     metadata: dict[str, str] | None = None  # the trace context
     closed: tuple[int, ...] = ()  # ids of the sessions that ended
-    senders: list[Sender] | None = None  # from the first request on that is not a writer's
+    senders: list[Sender] | None = None  # from the first request on that is not a writer's or a proxy's
 
 
 class CheckResult(NamedTuple):
@@ -231,7 +240,7 @@ class ReplicatedState:
             context.principal = proposal.principal
             context.role = role = proposal.role
             for request in proposal.requests:
-                if role != _WRITER or entry.senders:
+                if (role != _WRITER and role != _PROXY) or entry.senders:
                     entry.senders = senders = entry.senders or []
                     senders.append((self._event_count, proposal.principal, role))
                 context.session, context.issued = request.session, request.issued
@@ -239,10 +248,18 @@ class ReplicatedState:
                     yield self._result(Outcome.REVOKED)
                 elif role in READ_ONLY or (request.type in _FOR_ADMINS and role != Role.ADMIN):
                     yield self._result(Outcome.NOT_PERMITTED)
+                elif role == _PROXY and (refusal := self._refusal_of_proxy(request)) is not None:
+                    yield self._result(refusal)
                 elif self.archive.demotion is not None and request.type in _FROZEN:
                     yield self._result(Outcome.DEMOTED)
                 else:
                     yield _HANDLERS[request.type](self, request)
+
+    def _refusal_of_proxy(self, request: Request) -> Outcome | None:
+        if request.proxy is None:  # a proxy can do nothing in its own name
+            return Outcome.NOT_PERMITTED
+        name, issued = request.proxy
+        return Outcome.REVOKED if issued and issued < self.machine.valid_from(name) else None
 
     def end(self) -> None:
         """Complete the entry after its last proposal."""
@@ -359,6 +376,22 @@ class ReplicatedState:
         if not isinstance(session, Session):
             return self._result(session, request.session)
         self.sessions.touch(session, request.acked, self.elapsed_ms)
+        return self._result()
+
+    def _keep_all_alive(self, request: Request) -> Result:
+        """Extend sessions of a proxy. One that has ended, or whose writer was revoked, doesn't affect the others."""
+        if self._context.role != _PROXY:
+            return self._result(Outcome.NOT_PERMITTED)
+        try:
+            listed = msgspec.msgpack.decode(request.body, type=ProxiedSessions)
+        except ValueError:
+            return self._result(Outcome.MALFORMED)
+        for id, acked, issued in listed:
+            session = self.sessions.by_id.get(id)
+            if session is None or session.role != _PROXY or session.deadline_ms <= self.elapsed_ms:
+                continue
+            if not issued or issued >= self.machine.valid_from(session.principal):
+                self.sessions.touch(session, acked, self.elapsed_ms)
         return self._result()
 
     def _tick(self, request: Request) -> Result:
@@ -617,6 +650,7 @@ _HANDLERS: dict[int, Callable[[ReplicatedState, Request], Result]] = {
     EntryType.OPEN_SESSION: ReplicatedState._open_session,
     EntryType.CLOSE_SESSION: ReplicatedState._close_session,
     EntryType.KEEP_ALIVE: ReplicatedState._keep_alive,
+    EntryType.KEEP_ALL_ALIVE: ReplicatedState._keep_all_alive,
     EntryType.TICK: ReplicatedState._tick,
     EntryType.CONSISTENCY_CHECK: ReplicatedState._consistency_check,
     EntryType.CHECK_RESULT: ReplicatedState._check_result,

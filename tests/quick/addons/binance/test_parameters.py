@@ -49,7 +49,7 @@ class Api:
         self.venue.log_time_ms = AsyncMock(return_value=NOW)
         no_trades = {"start_ms": 0, "time_ms": NOW, "gaps": 0, "statistics": []}
         self.venue.ask_history = AsyncMock(side_effect=lambda _table, window, _reader: no_trades | window)
-        self.venue.execute = lambda _trader, command: self.execute(command)
+        self.venue.stream.execute = lambda _trader, command, *_times: self.execute(command)
         self.venue.client.return_value = AsyncMock(query=AsyncMock(return_value=[Mock(id=1)]))
         market = Mock(live_books=AsyncMock(return_value=Mock(best=lambda _symbol: "0000")))
         self.dispatcher = Dispatcher(self.venue, market, 1000, 100, CollectorRegistry())
@@ -60,11 +60,11 @@ class Api:
         """Let a book without accounts execute the commands and answer the queries."""
         market = Market()
 
-        async def execute(_trader: str, command: Command) -> CommandResult[int]:
+        async def execute(_trader: str, command: Command, *_times: float) -> CommandResult[int]:
             market.do(command)
             return CommandResult(market.events)
 
-        self.venue.execute = execute
+        self.venue.stream.execute = execute
         self.venue.client.return_value = Mock(query=AsyncMock(side_effect=market.machine.query))
         return market
 
@@ -125,6 +125,12 @@ async def test_a_replayed_order_has_the_same_client_order_id_in_every_spelling(a
     assert replays == [replays[0]] * 4
     assert next_order != replays[0]
     assert MAX_AHEAD_MS + MAX_WINDOW_MS + TIMEOUT_SECONDS * 1000 < RESERVED_MS
+
+
+async def test_an_order_whose_window_passes_before_it_is_sent_is_too_late(api: Api) -> None:
+    api.venue.stream.execute = execute = AsyncMock(side_effect=Unavailable("deadline"))
+    assert (await api("POST order", signed(f"{ORDER}&recvWindow=700", NOW - 200)))["code"] == -1021
+    assert execute.await_args.args[-1] == 0.5
 
 
 async def test_a_signed_term_cannot_be_hidden_in_the_value_before_it(api: Api) -> None:

@@ -307,13 +307,16 @@ def test_the_number_of_mailboxes_is_limited_and_an_admin_drops_unused_ones() -> 
     assert answers.count("rejected 0 too_many_mailboxes") == 8
 
 
-def test_a_suspended_trader_attaches_and_cancels_but_uses_no_mailbox_of_others(desk: Desk) -> None:
+def test_only_a_gateway_attaches_for_a_trader_who_cancels_while_suspended(desk: Desk) -> None:
     market = desk.market
     desk.deliver(bid(1))
     market.do(Suspend("bob"))
-    market.as_trader("alice")
+    market.as_gateway("alice")
     assert desk.attach(3) == "not_owner"
     market.as_trader("bob")
+    assert desk.attach(3) == "not_permitted"
+    market.as_gateway("bob")
+    assert market.do(Suspend("alice")) == ["rejected 0 not_permitted"]
     assert market.do(Attach("DESK", True, 3)) == ["rejected 0 not_permitted"]  # without a session
     assert desk.attach(3) == "3 4 4 0"
     assert [*map(public, market.raw_events)] == [None]

@@ -44,7 +44,7 @@ class Scene:
 
     def connect(self):
         self.stream.is_connected = True
-        self.stream.on_connected()
+        self.batches.on_connection()
 
     def sent(self):
         """Return the new batches, and the first number and the ids of each."""

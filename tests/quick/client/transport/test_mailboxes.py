@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,9 +14,10 @@ from orderbook.client.errors import MailboxLost
 from orderbook.client.transport import batches, mailboxes
 from orderbook.protocol.order_frames import ItemsReply, Read, UnavailableReply
 from orderbook.server.api.streams.websockets import WebSocketConnection
-from orderbook.server.orders.mailbox_readers import MailboxReaders
+from orderbook.server.orders.mailbox_readers import ITEMS, MailboxReaders
 from support.cli.run import run
-from support.client.nodes import NAMES, PAIR, SECONDS, Nodes
+from support.client.mailbox_owner import Owner
+from support.client.nodes import NAMES, PAIR, Nodes
 from support.waiting import until
 
 NAME = "A/../B"
@@ -26,19 +28,11 @@ def place(number: int) -> Deliver:
     return Deliver(NAME, 0, number, number + 1, f"request {number}", PlaceOrder(order), "bob")
 
 
-async def items_of(pages, count):
-    items = []
-    async with asyncio.timeout(SECONDS):
-        while len(items) < count:
-            items += (await anext(pages)).items
-    return items
-
-
 async def test_each_order_is_executed_and_reported_once_although_its_node_and_the_leader_stop(tmp_path):
     async with Nodes(tmp_path) as nodes:
-        session = nodes.client().open_mailbox_session()
+        session = Owner(nodes.gateway())
         [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
-        reading = asyncio.create_task(items_of(session.follow(attached, 2), 150))
+        reading = asyncio.create_task(session.items(attached, 2, 150))
         for start, name in ((2, None), (52, "ada"), (102, await nodes.leader())):
             sending = asyncio.gather(*(session.send([place(number)]) for number in range(start, start + 50)))
             if name is not None:
@@ -52,7 +46,7 @@ async def test_each_order_is_executed_and_reported_once_although_its_node_and_th
 
 async def test_a_read_waits_for_the_next_item_and_has_all_its_fields(tmp_path):
     async with Nodes(tmp_path) as nodes:
-        session = nodes.client("bea").open_mailbox_session()
+        session = Owner(nodes.gateway("bea"))
         attached, _ = await session.send([Attach(NAME, True, 1, trader="bob"), place(2)])
         reading = asyncio.create_task(session.read(attached, 3))
         member = nodes.groups["bea"]._member
@@ -67,8 +61,8 @@ async def test_a_read_waits_for_the_next_item_and_has_all_its_fields(tmp_path):
 
 async def test_an_orderly_close_frees_the_mailbox_at_once_and_cancels_its_orders(tmp_path):
     async with Nodes(tmp_path) as nodes:
-        client = nodes.client()
-        first, second = client.open_mailbox_session(cancel_on_disconnect=True), client.open_mailbox_session()
+        client, stream = nodes.client(), nodes.gateway()
+        first, second = Owner(stream, cancel_on_disconnect=True), Owner(stream)
         attached, _ = await first.send([Attach(NAME, True, 1, trader="bob"), place(2)])
         [refusal] = await second.send([Attach(NAME, True, 3, trader="bob")])
         assert refusal.reason == "mailbox_in_use"
@@ -91,10 +85,10 @@ async def test_an_orderly_close_frees_the_mailbox_at_once_and_cancels_its_orders
 
 async def test_after_the_end_of_its_session_a_gateway_can_neither_send_nor_read(tmp_path):
     async with Nodes(tmp_path) as nodes:
-        session = nodes.client().open_mailbox_session()
+        session = Owner(nodes.gateway())
         [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
-        reading = asyncio.create_task(anext(session.follow(attached, 2)))
-        session._stream.close_session(session._batches._session.session, lambda _answer, _error: None)
+        reading = asyncio.create_task(session.read(attached, 2))
+        session._session.close_session(session._batches.session.session, lambda _answer, _error: None)
         for ending in (reading, session.send([place(2)])):
             with pytest.raises(MailboxLost):
                 await ending
@@ -104,7 +98,7 @@ async def test_after_the_end_of_its_session_a_gateway_can_neither_send_nor_read(
 
 async def test_a_waiting_read_fails_without_a_leader(tmp_path, monkeypatch):
     async with Nodes(tmp_path) as nodes:
-        session = nodes.client(NAMES[0]).open_mailbox_session()
+        session = Owner(nodes.gateway(NAMES[0]))
         [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
         reading = asyncio.create_task(session.read(attached, 2))
         for name in NAMES[1:]:
@@ -115,34 +109,71 @@ async def test_a_waiting_read_fails_without_a_leader(tmp_path, monkeypatch):
             await reading
 
 
-async def test_a_further_read_ends_the_waiting_one_and_a_node_that_is_behind_is_asked_again(tmp_path):
+async def test_a_node_that_is_behind_is_asked_again(tmp_path):
     async with Nodes(tmp_path) as nodes:
-        session = nodes.client().open_mailbox_session()
+        session = Owner(stream := nodes.gateway())
         [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
-        first = asyncio.create_task(session.read(attached, 2))
+        stream.read = Mock(wraps=stream.read)
         later = asyncio.create_task(session.read(replace(attached, sequence=(1 << 40, 0)), 1))
-        with pytest.raises(Unavailable):
-            await first
-        await until(lambda: session._stream.reason == "not_online")
+        await until(lambda: stream.read.call_count > 1)
         await session.close()
         with pytest.raises(Unavailable, match="stopped"):
             await later
 
 
+async def test_one_read_brings_many_reports_and_a_resend_begins_another(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        session = Owner(stream := nodes.gateway())
+        [attached] = await session.send([Attach(NAME, True, 1, trader="bob")])
+        stream.read = Mock(wraps=stream.read)
+        for number in range(2, 12):
+            await session.send([place(number)])
+            assert [item.number for item in (await session.read(attached, number)).items] == [number]
+        assert stream.read.call_count == 1
+        assert [item.number for item in await session.items(attached, 5, 7)] == [*range(5, 12)]
+
+
+async def test_an_owner_that_takes_no_items_gets_one_page_and_delays_no_other(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        stream = nodes.gateway()
+        slow, other = Owner(stream, "alice"), Owner(stream)
+        [attached], [others] = await slow.send([Attach(NAME, True, 1)]), await other.send([Attach(NAME, True, 1)])
+        assert slow.take(attached, 2) is None
+        for _ in range(5):
+            await slow.send([Append(NAME, 0, "a text")] * 150)
+        await other.send([place(2)])
+        assert len((await other.read(others, 2)).items) == 1
+        assert sum(len(reply.items) for reply in slow._reading.replies) == ITEMS
+        assert [item.number for item in await slow.items(attached, 2, 750)] == [*range(2, 752)]
+
+
+async def test_the_end_of_a_session_cancels_only_its_own_orders(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        stream = nodes.gateway()
+        owners = {name: Owner(stream, cancel_on_disconnect=True) for name in "ab"}
+        for name, owner in owners.items():
+            order = PlaceOrder(Order(None, PAIR, "bid", 100, 1, client_order_id=name))
+            await owner.send([Attach(name, True, 1), Deliver(name, 0, 2, 3, "", order)])
+        await owners["a"].close()
+        assert [order.client_order_id for order in await nodes.client().orders(trader="bob")] == ["b"]
+
+
 async def test_many_reads_get_one_small_page_and_a_stream_that_takes_no_bytes_gets_none(tmp_path, monkeypatch):
     async with Nodes(tmp_path) as nodes:
-        session = nodes.client("ada").open_mailbox_session()
+        session = Owner(nodes.gateway("ada"))
         texts = [Append(NAME, 0, "x" * 1000, trader="bob")] * 200
         attached, *_ = await session.send([Attach(NAME, True, 1, trader="bob"), *texts])
         readers, streams = MailboxReaders(nodes.groups["ada"]._member), [[], [], []]
         for replies in streams:
-            readers.read(replies.append, Read(1, "bob", NAME, attached.sequence[0], 2))
+            readers.read(
+                Mock(reply_to_read=replies.append, queued_bytes=0), Read(1, "bob", NAME, attached.sequence[0], 2)
+            )
         await until(lambda: all(streams))
         assert [type(reply) for [reply] in streams] == [UnavailableReply, UnavailableReply, ItemsReply]
         assert 60_000 < sum(map(len, streams[-1][0].items)) <= 64 << 10
         with monkeypatch.context() as patch:
             patch.setattr(WebSocketConnection, "queued_bytes", 1 << 20)
-            reading = asyncio.create_task(items_of(session.follow(attached, 2), 200))
+            reading = asyncio.create_task(session.items(attached, 2, 200))
             await until(lambda: session._stream.reason == "over_budget")
         assert [item.number for item in await reading] == [*range(2, 202)]
 
@@ -150,7 +181,7 @@ async def test_many_reads_get_one_small_page_and_a_stream_that_takes_no_bytes_ge
 async def test_the_commands_of_one_call_are_not_split(tmp_path, monkeypatch):
     monkeypatch.setattr(batches, "BATCH_COMMANDS", 3)
     async with Nodes(tmp_path) as nodes:
-        session, sizes = nodes.client().open_mailbox_session(), []
+        session, sizes = Owner(nodes.gateway()), []
         read = session._batches._read
         session._batches._read = lambda answer, count: sizes.append(count) or read(answer, count)
         await session.send([Attach(NAME, True, 1, trader="bob")])

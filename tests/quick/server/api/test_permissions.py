@@ -18,7 +18,7 @@ from support.server.tokens import Minter
 # An admin may use all routes and commands, in addition to the roles in the keys. With a token, it may not decide.
 DECISIONS = ("POST withdrawals/settle", "POST withdrawals/void", book.SettleWithdrawal, book.VoidWithdrawal)
 ROUTES = {
-    "observer trader frontend wallet auditor": "GET group, GET pairs, GET streams/orders, POST commands",
+    "observer trader gateway frontend wallet auditor": "GET group, GET pairs, GET streams/orders, POST commands",
     "observer trader auditor": """
         GET book/{base}/{quote}, GET fills, GET streams/book, GET streams/fills, GET streams/events,
         GET history, GET history/fills, GET history/aggregates, GET history/candles, GET history/statistics,
@@ -47,7 +47,8 @@ ROUTES = {
 }
 ORDER = book.Order(5, PAIR, book.Side.BID, 300, 1)
 COMMANDS: dict[str, list[book.Command]] = {
-    "trader": [
+    "gateway": [book.Attach("DESK", True, 1)],
+    "trader gateway": [
         book.PlaceOrder(ORDER),
         book.PlaceOco(ORDER, 310),
         book.AmendOrder(1, quantity=5),
@@ -55,7 +56,6 @@ COMMANDS: dict[str, list[book.Command]] = {
         book.CancelAll(),
         book.CancelAllAfter(5000),
         book.ReportOrder(1),
-        book.Attach("DESK", True, 1),
         book.Deliver("DESK", 0, 1, 2),
         book.Append("DESK", 0),
     ],

@@ -28,7 +28,7 @@ Done = Any
 class Client:
     """A client of the order stream. The test answers its requests with ``answer``."""
 
-    def __init__(self, role: Role = Role.WRITER) -> None:
+    def __init__(self, role: Role = Role.WRITER, issued: int = 0) -> None:
         self.principal = "alice"
         self.role = role
         self.takes = True
@@ -47,7 +47,7 @@ class Client:
         replica.proposals = self.proposals = SimpleNamespace(is_behind=True)
         self.group = SimpleNamespace(replica=replica, setup=SimpleNamespace(runtime=self.runtime))
         self.readers = Mock()
-        self.entry = OrderEntry(cast("GroupMember", self.group), self, self.readers)
+        self.entry = OrderEntry(cast("GroupMember", self.group), self, self.readers, issued=issued)
 
     def submit(
         self, principal: str, role: Role, request: Request, done: Done, metadata: Any = None, urgent: bool = False
@@ -198,11 +198,11 @@ def test_waiting_replies_are_sent_before_a_malformed_message_closes_the_connecti
 
 @pytest.mark.parametrize("role", Role)
 @pytest.mark.parametrize("trader", ["alice", "bob"])
-def test_only_its_trader_and_admins_read_a_mailbox(role: Role, trader: str) -> None:
+def test_only_gateways_and_admins_read_a_mailbox(role: Role, trader: str) -> None:
     client = Client(role)
     client.ask(RequestKind.READ, 7, trader, "DESK", 3, 1)
     client.entry.close()
-    is_allowed = role is Role.ADMIN or (role, trader) == (Role.WRITER, "alice")
+    is_allowed = role in (Role.ADMIN, Role.PROXY)
     assert (client.readers.read.called, client.readers.leave.called) == (is_allowed, is_allowed)
     assert client.replies == ([] if is_allowed else [[ReplyKind.REJECTED, 7, Outcome.NOT_PERMITTED, 0]])
 
@@ -267,3 +267,33 @@ def test_a_stream_with_many_rejections_does_not_gather() -> None:
     while client.asked:
         client.answer(error=Unavailable("overloaded"))
     assert not client.entry.must_gather()
+
+
+def for_trader(trader: str, number: int) -> list[Any]:
+    return [RequestKind.FOR_TRADER, 0, trader, 1234, [RequestKind.BATCH, number, 12, 1, 1, 0, b""]]
+
+
+def test_the_requests_of_a_gateway_count_towards_the_budget_and_the_share_of_each_trader() -> None:
+    client = Client(Role.PROXY, issued=99)
+    client.ask(RequestKind.SEVERAL, 0, [for_trader("bob", 1), for_trader("carol", 2)])
+    asked = [(principal, role, request.issued, request.proxy) for principal, role, request, _, _ in client.asked]
+    assert asked == [(name, Role.PROXY, 1234, ("alice", 99)) for name in ("bob", "carol")]
+    client.answer(error=Unavailable("overloaded"))
+    assert not client.entry.must_gather()  # the rejection of bob would delay carol
+
+
+@pytest.mark.parametrize("role", [role for role in Role if role is not Role.PROXY])
+def test_only_a_gateway_acts_for_traders(role: Role) -> None:
+    client = Client(role)
+    client.ask(*for_trader("bob", 7))
+    client.ask(RequestKind.KEEP_ALL_ALIVE, 7, [[12, 0, 0]])
+    assert (client.asked, client.replies) == ([], [[ReplyKind.REJECTED, 7, Outcome.NOT_PERMITTED, 0]] * 2)
+
+
+def test_a_gateway_acts_neither_for_itself_nor_for_a_program_and_keeps_its_stream() -> None:
+    client = Client(Role.PROXY)
+    client.batch(7)
+    for name in ("", "@history", "x" * 257):
+        client.ask(*for_trader(name, 7))
+    assert client.replies == [[ReplyKind.REJECTED, 7, Outcome.NOT_PERMITTED, 0]] * 4
+    assert (client.asked, client.reason) == ([], "")

@@ -14,7 +14,7 @@ from typing import Any
 from support.book.model import administration, mailboxes, matching, trading, transfers
 from support.book.model.state import Mailbox, Rejected, State, require, within
 
-ROLES = {1: "observer", 2: "trader", 3: "admin", 4: "auditor", 5: "wallet", 6: "frontend"}
+ROLES = {1: "observer", 2: "trader", 3: "admin", 4: "auditor", 5: "wallet", 6: "frontend", 7: "trader"}  # 7: a gateway
 OF_TRADERS: dict[str, Any] = trading.COMMANDS | mailboxes.COMMANDS
 COMMANDS: dict[str, Any] = OF_TRADERS | administration.COMMANDS | transfers.COMMANDS
 
@@ -111,6 +111,7 @@ class Model:
         state.earlier_events = state.earlier_events + len(state.events) if context.index == state.index else 0
         state.index, state.now, state.elapsed = context.index, context.now_ms, context.elapsed_ms
         state.principal, state.role, state.session = context.principal, ROLES[context.role], context.session
+        state.is_gateway = context.role == 7
         state.room, state.matches, state.cancels = context.machine_bytes, min(self._matches, 2048), self._cancels
         state.offset, state.events, state.takers, state.posted = -1, [], [], 0
         return state

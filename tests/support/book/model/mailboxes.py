@@ -45,7 +45,7 @@ def _changed(state: State, mailbox: Mailbox, number: int) -> None:
 def attach(state: State, name: str, with_reports: bool, number: int, reset: bool, trader: str) -> None:
     key, known = _find(state, name, trader)
     require(within(number), "malformed")
-    require(state.session, "not_permitted")
+    require(state.session and (state.is_gateway or state.role == "admin"), "not_permitted")
     require(key[0] not in state.closed, "account_closed")
     own = sum(each.trader == key[0] for each in state.mailboxes.values())
     require(known or (own < 8 and len(state.mailboxes) < 1024), "too_many_mailboxes")

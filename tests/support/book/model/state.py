@@ -381,6 +381,7 @@ class State:
         self.horizon = 0
         self.mailboxes: dict[tuple[str, str], Mailbox] = {}
         # The batch that is running
+        self.is_gateway = False
         self.posted = 0  # events that have become items
         self.index = self.now = self.elapsed = self.room = self.session = self.matches = self.cancels = 0
         self.principal = self.role = ""

@@ -1,4 +1,4 @@
-"""The WebSocket route of the order stream, /v1/streams/orders. Each request gets exactly one reply.
+"""The WebSocket route of the order stream, /v1/streams/orders.
 
 The subprotocol ``orderbook.v1.msgpack`` selects the binary frames of ``protocol.order_frames``.
 The subprotocol ``orderbook.v1.json``, or none, selects the JSON messages of ``order_stream_json``. If a client offers
