@@ -215,9 +215,9 @@ async def test_closing_an_account_ends_its_connection_and_its_logons(venue: Venu
     desk = await venue.client("LEAVER", leaver)
     await venue.admin.close_account(leaver)
     assert await desk.next() is None
-    await venue.counted("disconnects_total", reason="rejected_by_group")
+    await venue.counted("disconnects_total", reason="session_lost")
     assert await desk.log_on(venue.port) is None
-    await venue.counted("refused_logons_total", reason="rejected_by_group")
+    await venue.counted("refused_logons_total", reason="account_closed")
 
 
 async def test_an_expired_key_ends_its_connection(venue: Venue, monkeypatch: pytest.MonkeyPatch) -> None:

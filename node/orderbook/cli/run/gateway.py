@@ -47,7 +47,7 @@ AwaitKeys = Annotated[
 ]
 SigningKey = Annotated[
     Path | None,
-    typer.Option(envvar="ORDERBOOK_GATEWAY_SIGNING_KEY", help="Signs the traders' tokens; see orderbook keys."),
+    typer.Option(envvar="ORDERBOOK_GATEWAY_SIGNING_KEY", help="A key for the role gateway; see orderbook keys."),
 ]
 Audience = Annotated[str, typer.Option(envvar="ORDERBOOK_GATEWAY_AUDIENCE", help="The nodes' setting auth.audience.")]
 Host = Annotated[str, typer.Option(envvar="ORDERBOOK_GATEWAY_HOST", help="Address to listen on; * for all.")]

@@ -216,7 +216,7 @@ class Page {
     const known = this.market.book.known ? " This is the last known book." : "";
     if (refusal !== null) return ["refused", inWords(refusal)];
     const { role } = this.who;
-    if (role === "wallet" || role === "frontend") {
+    if (role === "wallet" || role === "frontend" || role === "gateway") {
       return ["refused", `The token of a ${role} cannot read the market: press Token.`];
     }
     if (seen === null) return ["connecting", "Connecting…"];
