@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from decimal import Decimal
 from functools import partial
 from itertools import count
@@ -16,11 +16,10 @@ from time import monotonic
 
 import pytest
 
-from orderbook import Gap
 from orderbook.book import Report
 from support import waiting
 from support.clients.exchange import PAIR, SECONDS
-from support.clients.fix_venue import FixVenue, Message, Session, fix_venue
+from support.clients.fix_venue import FixVenue, Message, Session, fix_venue, reports_of_the_feed
 
 ORDER = f"55={PAIR} 54=1 60=20260101-00:00:00"
 WINDOW = 40  # requests without an answer
@@ -88,23 +87,6 @@ class Desk:
 async def sell(venue: FixVenue) -> None:
     """Fill a part of alice's standing order. This report does not answer a request."""
     await venue.admin.place("ask", PAIR, "0.001", "2999", time_in_force="ioc", trader="bob")
-
-
-@asynccontextmanager
-async def reports_of_the_feed(venue: FixVenue) -> AsyncIterator[list[Report[Decimal]]]:
-    reports: list[Report[Decimal]] = []
-
-    async def read() -> None:
-        while True:
-            with suppress(Gap):  # a restart drops the nodes' events; the comparison shows if reports were among them
-                async for event in events:
-                    if isinstance(event, Report) and event.trader == "alice":
-                        reports.append(event)
-
-    async with await venue.admin.events(trader="alice") as events, asyncio.TaskGroup() as tasks:
-        reading = tasks.create_task(read())
-        yield reports
-        reading.cancel()
 
 
 @pytest.mark.timeout(600)

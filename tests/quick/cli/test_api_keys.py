@@ -46,10 +46,11 @@ def test_revoke_removes_the_invalid_lines_of_a_key_too_and_keeps_all_others(file
 
 
 def test_a_fix_session_is_added_once_listed_without_its_password_and_revoked(file: Path) -> None:
-    terms = ("--fix=ALICE1", "--cancel-on-disconnect", "--self-trade=cancel_newest")
+    terms = ("--fix=ALICE1", "--cancel-on-disconnect", "--self-trade=cancel_newest", "--reset-time=21:30")
     added = json.loads(run("api-keys", "add", "alice", *terms, "--json").stdout)
     [key] = Keys(file.read_bytes())
     assert (key.comp_id, key.cancel_on_disconnect, key.self_trade) == ("ALICE1", True, "cancel_newest")
+    assert str(key.reset_time) == "21:30:00"
     assert key.has_password(added["password"]) and added["password"] not in repr(key)
     assert run("api-keys", "list").stdout.splitlines()[1].split() == ["ALICE1", "alice", "fix:orders", "never", "all"]
     assert added["password"] not in run("api-keys", "list", "--json").stdout

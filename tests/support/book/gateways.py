@@ -32,12 +32,13 @@ class Gateways:
         number = mailbox.next_in + random.choice((*[0] * 12, -1, 1))
         sent = max(mailbox.next_out + random.randint(-6, 1), 0)
         kind = random.random() * (1 if mailbox in own else 0.22)
+        day = random.choice((0, mailbox.day, mailbox.day + 1))
         if kind < 0.05:
             return book.DropMailbox(name, trader)
         if kind < 0.12:
-            return book.Attach(name, mailbox.with_reports, random.choice((1, 1, 1, 2)), True, trader)
+            return book.Attach(name, mailbox.with_reports, random.choice((1, 1, 1, 2)), True, trader, day)
         if kind < 0.2:
-            return book.Attach(name, mailbox.with_reports, number, False, trader)
+            return book.Attach(name, mailbox.with_reports, random.choice((number, number, 1, 2)), False, trader, day)
         if kind < 0.3:
             text, skip = random.choice((None, "", "text", "é" * 512, "é" * 513)), random.choice((0, 0, 0, 10_000))
             return book.Append(name, sent, text, random.random() < 0.5, skip, trader)

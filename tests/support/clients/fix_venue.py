@@ -17,15 +17,17 @@ import subprocess
 import sys
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from decimal import Decimal
 from pathlib import Path
 from time import gmtime, monotonic, strftime, time
 
 import aiohttp
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from orderbook import AsyncClient
+from orderbook import AsyncClient, Gap
 from orderbook.bench.nodes import until_online
 from orderbook.bench.venue_group import TOKEN_SECONDS, Access
+from orderbook.book import Report
 from orderbook.private_file import write_private
 from orderbook.protocol.tokens import GATEWAY_LIMITS, KeyLimits, SigningKey, public_jwks
 from orderbook.server.local_group import LocalGroup, last_lines
@@ -50,12 +52,13 @@ Message = dict[int, str]  # of a repeated tag, the last value
 class Session:
     """``received`` and ``sent`` continue when the process is started again."""
 
-    def __init__(self, command: list[str | Path], directory: Path) -> None:
+    def __init__(self, command: list[str | Path], directory: Path, midnight: int) -> None:
         self.received: list[Message] = []
         self.sent: list[Message] = []
         self.on_message: Callable[[Message], None] = lambda _: None
         self._command = command
         self._directory = directory
+        self._zone = f"SHIFTED+{_time_of_day(midnight)}"  # POSIX counts the offset westwards
 
     async def start(self) -> None:
         with (self._directory / "stderr.log").open("ab") as log:
@@ -65,7 +68,7 @@ class Session:
                 stdout=subprocess.PIPE,
                 stderr=log,
                 cwd=self._directory,
-                env={"PATH": os.environ["PATH"], "FIX_PASSWORD": PASSWORD},
+                env={"PATH": os.environ["PATH"], "FIX_PASSWORD": PASSWORD, "TZ": self._zone},
             )
         self._reading = asyncio.create_task(self._read())
 
@@ -112,6 +115,10 @@ class Session:
                 self.sent.append(_parsed(text.split("\x01")[:-1]))
 
 
+def _time_of_day(moment: int) -> str:
+    return strftime("%H:%M:%S", gmtime(moment))
+
+
 def _parsed(fields: list[str]) -> Message:
     return {int(tag): value for tag, _, value in (field.partition("=") for field in fields)}
 
@@ -123,7 +130,7 @@ class Gateway(Relay):
         self.direct_port, self._probe_port = group.reserve_port(), group.reserve_port()
         super().__init__(self.direct_port)
         self.port = group.reserve_port()
-        self.answered_at = 0.0
+        self.answered_at = self.connected_at = 0.0
         self.loses_answers = False
         self._group, self._name = group, name
         self._arguments = ["gateway", "fix", *options, f"--port={self.direct_port}", f"--probe-port={self._probe_port}"]
@@ -155,6 +162,8 @@ class Gateway(Relay):
             self.service.process.send_signal(signal.SIGCONT)
 
     def route(self, client_port: int) -> tuple[int, Gate, Gate]:
+        self.connected_at = monotonic()
+
         async def back(data: bytes) -> None:
             if self.loses_answers:
                 await asyncio.Event().wait()
@@ -167,7 +176,10 @@ class Gateway(Relay):
 class FixVenue:
     """The sessions trade as alice."""
 
-    def __init__(self, group: LocalGroup, admin: AsyncClient, gateways: list[Gateway], sessions: list[Session]) -> None:
+    def __init__(
+        self, group: LocalGroup, admin: AsyncClient, gateways: list[Gateway], sessions: list[Session], midnight: int
+    ) -> None:
+        self.midnight = midnight  # of the engines, in seconds since 1970
         self.group = group
         self.admin = admin
         self.gateways = gateways
@@ -192,10 +204,9 @@ def _configure(directory: Path, engine: str, ports: list[int], ca: Path) -> None
     directory.mkdir()
     text = (HERE / "programs/quickfix.cfg").read_text()
     text = re.sub(rf"# Only (?!{re.escape(ENGINES[engine][0])}\n).*\n(.+\n)+", "", text)
-    day_end = strftime("%H:%M:%S", gmtime(time() - 3600))
-    day_start = strftime("%H:%M:%S", gmtime(time() - 1800))  # so the client's day does not end during the test
+    text = text.replace("\nStartTime=", "\nUseLocalTime=Y\nStartTime=")  # the time zone shifts its midnight
     values = {"SocketConnectPort": ports[0], "SocketConnectPort1": ports[1], "SenderCompID": directory.name}
-    for name, value in (values | {"StartTime": day_start, "EndTime": day_end}).items():
+    for name, value in values.items():
         text = re.sub(rf"(?m)^{name}=.*", f"{name}={value}", text)
     (directory / "quickfix.cfg").write_text(text)
     shutil.copy(ca, directory)
@@ -206,9 +217,19 @@ def _configure(directory: Path, engine: str, ports: list[int], ca: Path) -> None
         shutil.copy(Path(sys.prefix) / "clients" / engine / "FIX44.xml", directory)
 
 
-def _gateway_options(root: Path, signing_key: SigningKey, ca: Path) -> list[str]:
+def _write_keys(root: Path, **terms: str) -> None:
     keys = [{"comp_id": name, "trader": "alice", "password": PASSWORD, "kind": kind} for name, kind in KINDS.items()]
-    write_private(root / "keys.jsonl", "".join(json.dumps(key) + "\n" for key in keys))
+    write_private(root / "keys.jsonl", "".join(json.dumps(key | terms) + "\n" for key in keys))
+
+
+async def _set_reset_time(root: Path, gateways: list[Gateway], midnight: int) -> None:
+    _write_keys(root, reset_time=_time_of_day(midnight))
+    logs = [gateway.service.log_file for gateway in gateways]
+    await until(lambda: all("changed a key" in log.read_text() for log in logs), seconds=SECONDS, every=0.1)
+
+
+def _gateway_options(root: Path, signing_key: SigningKey, ca: Path) -> list[str]:
+    _write_keys(root)
     write_private(root / "gateway.pem", signing_key.text())
     files = {"tls-certificate": ca.with_name(CERTIFICATE_FILE), "tls-key": ca.with_name(KEY_FILE)}
     files |= {"keys": root / "keys.jsonl", "signing-key": root / "gateway.pem"}
@@ -221,7 +242,8 @@ def _print_logs(root: Path) -> None:
 
 
 @asynccontextmanager
-async def fix_venue(root: Path, engine: str) -> AsyncIterator[FixVenue]:
+async def fix_venue(root: Path, engine: str, seconds_to_midnight: int = 0) -> AsyncIterator[FixVenue]:
+    """With ``seconds_to_midnight``, the sessions have a reset time. Otherwise their day does not end during a test."""
     command = command_of(engine, ENGINES[engine][1])
     key = SigningKey(Ed25519PrivateKey.generate(), KeyLimits(("admin",), TOKEN_SECONDS))
     gateway_key = SigningKey(Ed25519PrivateKey.generate(), GATEWAY_LIMITS)
@@ -243,16 +265,36 @@ async def fix_venue(root: Path, engine: str) -> AsyncIterator[FixVenue]:
         for trader in ("alice", "bob"):
             await admin.deposit(trader, "10000", "ETH")
             await admin.deposit(trader, "10000000", "USDC")
-        sessions = [Session(command, root / name) for name in KINDS]
+        midnight = int(time()) + (seconds_to_midnight or 12 * 3600)
+        if seconds_to_midnight:
+            await _set_reset_time(root, gateways, midnight)
+        sessions = [Session(command, root / name, midnight) for name in KINDS]
         for name, session in zip(KINDS, sessions, strict=True):
             ports = [gateway.port if name == "ORDERS" else gateway.direct_port for gateway in gateways]
             _configure(root / name, engine, ports, group.ca)
             await session.start()
             cleanup.push_async_callback(session.kill)
         try:
-            yield FixVenue(group, admin, gateways, sessions)
+            yield FixVenue(group, admin, gateways, sessions, midnight)
         except BaseException:
             _print_logs(root)
             raise
     for gateway in gateways:
         assert "Traceback" not in gateway.service.log_file.read_text()
+
+
+@asynccontextmanager
+async def reports_of_the_feed(venue: FixVenue) -> AsyncIterator[list[Report[Decimal]]]:
+    reports: list[Report[Decimal]] = []
+
+    async def read() -> None:
+        while True:
+            with suppress(Gap):  # a restart drops the nodes' events; the comparison shows if reports were among them
+                async for event in events:
+                    if isinstance(event, Report) and event.trader == "alice":
+                        reports.append(event)
+
+    async with await venue.admin.events(trader="alice") as events, asyncio.TaskGroup() as tasks:
+        reading = tasks.create_task(read())
+        yield reports
+        reading.cancel()

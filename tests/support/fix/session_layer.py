@@ -40,6 +40,7 @@ class Orders:
     trader: str = "alice"
     with_reports: bool = True
     table: Table = ORDERS
+    reset_ms: int | None = None
 
     def receive(self, message: Message) -> Sequence[str | Execute] | None:
         side, price, quantity = Side.BID if message[54] == "1" else Side.ASK, int(message[44]), int(message[38])
@@ -129,6 +130,7 @@ class Connection:
         self.is_reading = True
         self.is_flushing = True
         self.next_number = 1
+        self.clock_ahead_ms = 0  # of the client
         self._venue = venue
         self._uncommitted: deque[list[Command]] = deque()
         self._decoder = Decoder()
@@ -165,8 +167,8 @@ class Connection:
         """Return a message with the next number, or with the given one. Later messages continue after it."""
         number = self.next_number if number is None else number
         self.next_number = number + 1
-        time = timestamp(self._venue.wall_ms())
-        return encode(body_of(text.replace("NOW", time)), number, CLIENT, GATEWAY, time)
+        now = timestamp(self._venue.wall_ms() + self.clock_ahead_ms)
+        return encode(body_of(text.replace("NOW", now)), number, CLIENT, GATEWAY, now)
 
     def send(self, text: str, number: int | None = None) -> None:
         self.write(self.encoded(text, number))

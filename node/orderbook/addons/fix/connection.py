@@ -261,7 +261,7 @@ class _Trading:
     def __init__(self, connection: Connection, shared: Shared, key: FixKey) -> None:
         self.name = key.comp_id
         self.table = ORDERS_TABLE if key.kind is SessionKind.ORDERS else DROP_COPY_TABLE
-        self.trader = key.trader
+        self.trader, self.reset_ms = key.trader, key.reset_ms
         self._connection = connection
         self._access = shared.access
         self._pairs = shared.pairs
@@ -297,7 +297,7 @@ class _Prices:
     table = market_messages.TABLE
 
     def __init__(self, key: FixKey, subscriber: Subscriber) -> None:
-        self.name, self.trader = key.comp_id, key.trader
+        self.name, self.trader, self.reset_ms = key.comp_id, key.trader, key.reset_ms
         self._subscriber = subscriber
 
     def receive(self, message: Message) -> Sequence[Reply]:

@@ -19,6 +19,7 @@ RESERVED_NUMBERS = 10_000
 UNRECORDED_ITEMS = 500  # that a silent client may receive before the mailbox is told that they were sent
 _LOGOUT = compose(MsgType.LOGOUT)
 _DUPLICATE, _ORIGINAL_TIME, _RESEND = prefixes(Tag.POSS_DUP_FLAG, Tag.ORIG_SENDING_TIME, Tag.POSS_RESEND)
+_POSS_RESEND = f"{_RESEND}Y{SOH}"
 
 
 class Clock(Protocol):
@@ -37,6 +38,11 @@ class Mailbox(Protocol):
 
     @property
     def trader(self) -> str: ...
+
+    @property
+    def reset_ms(self) -> int | None:
+        """The milliseconds from 00:00 UTC after which the client's numbers may begin at 1 again."""
+        ...
 
     def render(self, item: MailboxItem) -> str:
         """Return the body for an item that has an event."""
@@ -60,10 +66,10 @@ class Writer:
         self.messages.append(encode(body, number, self._sender, self.target, now, header))
         self.has_logged_out |= body.startswith(_LOGOUT)
 
-    def rewrite(self, body: str, number: int, original_ms: int | None = None) -> None:
+    def rewrite(self, body: str, number: int, original_ms: int | None = None, header: str = "") -> None:
         """Write a possible duplicate. Clients reject an OrigSendingTime after the SendingTime."""
         now = self._clock.wall_ms()
-        header = f"{_DUPLICATE}Y{SOH}{_ORIGINAL_TIME}{timestamp(min(original_ms or now, now))}{SOH}"
+        header += f"{_DUPLICATE}Y{SOH}{_ORIGINAL_TIME}{timestamp(min(original_ms or now, now))}{SOH}"
         self.messages.append(encode(body, number, self._sender, self.target, timestamp(now), header))
         self.counts["resent"] += 1
 
@@ -121,6 +127,9 @@ class MailboxOutbox(Outbox):
     has taken it and all earlier ones. The *backlog* are the items before the Logon that do not count as sent yet. They
     are written only if the client asks for them. It may not need to, because the last gateway may have failed after it
     wrote them.
+
+    A client with a daily reset may discard its numbers while reports are on their way to it. Its reports therefore
+    count as sent only when it has acknowledged them.
     """
 
     def __init__(self, mailbox: Mailbox, writer: Writer, submit: Callable[[Command], None]) -> None:
@@ -128,10 +137,15 @@ class MailboxOutbox(Outbox):
         self._resend = range(0)
         self._backlog = range(0)
         self._sent = self._recorded = 0
+        self._last_report = 0  # the highest number written for a message that must not be lost
+        self._acknowledged = 0
 
     @property
-    def has_backlog(self) -> bool:
-        return bool(self._backlog)
+    def needs_acknowledgement(self) -> bool:
+        return bool(self._backlog) or self._has_reports_in_flight()
+
+    def _has_reports_in_flight(self) -> bool:
+        return self._last_report > self._acknowledged and self._mailbox.reset_ms is not None
 
     @property
     def wanted(self) -> int | None:
@@ -142,15 +156,20 @@ class MailboxOutbox(Outbox):
     def begin(self, attached: MailboxChanged, logon: str) -> None:
         super().begin(attached, logon)
         self._resend, self._backlog = range(0), range(attached.sent + 1, attached.number)
-        self._sent = self._recorded = attached.sent
+        self._sent = self._recorded = self._acknowledged = self._last_report = attached.sent
 
-    def confirm(self, next_number: int) -> None:
-        """Note that the client has all messages before this number."""
+    def acknowledge(self, number: int) -> None:
+        """Note that the client has processed this message and all earlier ones."""
+        self._acknowledged = max(self._acknowledged, min(number, self.written))
+        self._shorten_backlog(number + 1)
+
+    def _shorten_backlog(self, next_number: int) -> None:
         self._backlog = range(max(self._backlog.start, next_number), self._backlog.stop)
 
     def flushed(self) -> None:
         """Note that the socket has taken all that was written."""
-        self._sent = self._backlog.start - 1 if self._backlog else self.written
+        sent = self._backlog.start - 1 if self._backlog else self.written
+        self._sent = max(self._sent, min(sent, self._acknowledged)) if self._has_reports_in_flight() else sent
         if self._sent - self._recorded >= UNRECORDED_ITEMS:
             self.record()
 
@@ -176,19 +195,19 @@ class MailboxOutbox(Outbox):
         if self._resend:
             first, last = min(first, self._resend[0]), max(last, self._resend[-1])
         self._resend = range(first, last + 1)
-        self.confirm(first)
+        self.acknowledge(first - 1)
 
     def read(self, start: int, page: MailboxPage) -> bool:
         """Write a page that was read from ``start``. Return whether unsent items were dropped."""
         if self.attached is None or start != self.wanted or page.attached_index != self.attached.sequence[0]:
             return False
         if self._resend:
-            self._write_again(page)
+            self._write_again(page, self.attached.renumbered_end)
             return False
         if page.first > start:
             self._report_loss(start, page.first, self._writer.write)
             self.written = page.first - 1
-        self._write_new(page, self.attached.next_out)
+        self._write_new(page, self.attached.renumbered_end)
         return page.first > start
 
     def _write_new(self, page: MailboxPage, renumbered_end: int) -> None:
@@ -198,13 +217,15 @@ class MailboxOutbox(Outbox):
             self.written = item.number
             if not (item.is_admin and (is_renumbered or not item.text)):  # without a text, it is an unknown event
                 writer.fill_gap(gap, item.number)
-                writer.write(self._body(item), item.number, f"{_RESEND}Y{SOH}" if is_renumbered else "")
+                writer.write(self._body(item), item.number, _POSS_RESEND if is_renumbered else "")
+                if not item.is_admin:
+                    self._last_report = item.number
                 gap = item.number + 1
                 if writer.has_logged_out:
                     break
         writer.fill_gap(gap, self.written + 1)
 
-    def _write_again(self, page: MailboxPage) -> None:
+    def _write_again(self, page: MailboxPage, renumbered_end: int) -> None:
         writer, start, stop = self._writer, self._resend.start, self._resend.stop
         gap = end = min(max(start, page.first), stop)
         if end > start:
@@ -213,11 +234,13 @@ class MailboxOutbox(Outbox):
             end = item.number + 1
             if not item.is_admin:
                 writer.fill_gap(gap, item.number)
-                writer.rewrite(self._body(item), item.number, item.time_ms)
+                header = _POSS_RESEND if item.number < renumbered_end else ""
+                writer.rewrite(self._body(item), item.number, item.time_ms, header)
+                self._last_report = max(self._last_report, item.number)
                 gap = end
         writer.fill_gap(gap, end)
         self._resend = range(end, stop)
-        self.confirm(end)
+        self._shorten_backlog(end)
 
     def _report_loss(self, first: int, end: int, write: Callable[[str, int], None]) -> None:
         """The News has the first number. The client may have queued a message with the last, and would ignore it."""
@@ -225,6 +248,7 @@ class MailboxOutbox(Outbox):
         fields = (Tag.HEADLINE, "messages_dropped"), (Tag.NO_LINES_OF_TEXT, 1), (Tag.TEXT, text)
         write(compose(MsgType.NEWS, fields), first)
         self._writer.fill_gap(first + 1, end)
+        self._last_report = max(self._last_report, first)
         self._writer.counts["dropped"] += end - first
 
     def _body(self, item: MailboxItem) -> str:

@@ -30,6 +30,7 @@ from orderbook.addons.fix.codec import (
     Message,
     TooLarge,
     compose,
+    is_count,
     milliseconds,
 )
 from orderbook.addons.fix.fields import ADMIN, Problem, Reason, Table, business_reject, echoed, reject
@@ -49,11 +50,12 @@ MAX_UNANSWERED = 1_000  # commands
 MAX_QUEUED = 1_000  # messages after a gap
 ASK_AGAIN_SECONDS = 1.0  # after a resend that has skipped the gateway's own ResendRequest
 GAP_SECONDS = 30.0  # without progress; the orders after a gap must not be executed much later
-BACKLOG_SECONDS = 5.0  # after a Logon, for the client's ResendRequest
+SYNC_SECONDS = 5.0  # before the first TestRequest that asks for an acknowledgement, and at most between two
 BATCH_COMMANDS = 200  # a batch ends with the message that reaches this number
 _UNSUPPORTED_MESSAGE_TYPE = 3
 _TEST_REQ_ID_BYTES = 512
-_BACKLOG_TEST = "SYNC"  # TestReqID
+_SYNC = "SYNC-"  # begins a TestReqID that has the last number written; its echo acknowledges that number
+_DAY_MS = 86_400_000
 _ADMIN_TABLE = Table({}, {})
 _REJECTS = (MsgType.REJECT, MsgType.BUSINESS_MESSAGE_REJECT)  # never answered, or two programs could reject forever
 
@@ -118,7 +120,9 @@ class Session:
         self._further_replies: Iterator[str | Execute] | None = None  # to the last message
         self._interval = 0
         self._is_testing = False
-        self._test_backlog_at = 0.0
+        self._sync_at = 0.0
+        self._day = 0  # of the Logon
+        self._awaits_logout = False  # the client has sent its Logout, and reads until the answer
         self._logout: tuple[float, str] | None = None  # its time and reason
         self._heard_at = self._answered_at = self._advanced_at = clock.monotonic()
 
@@ -155,6 +159,8 @@ class Session:
     def flushed(self) -> None:
         """Note that the socket has taken all results of ``take_bytes``. Only then do their messages count as sent."""
         if self._stored and not self._writer.messages:
+            if self._awaits_logout and self._writer.has_logged_out:
+                self._stored.acknowledge(self._stored.written)
             self._stored.flushed()
 
     def take_batches(self) -> list[list[Command]]:
@@ -251,9 +257,9 @@ class Session:
             if not self._is_testing:
                 self._is_testing = True
                 self._send_admin(MsgType.TEST_REQUEST, (Tag.TEST_REQ_ID, "TEST"))
-        elif self._stored and self._stored.has_backlog and now >= self._test_backlog_at:
-            self._test_backlog_at = now + self._interval  # a client answers only when it has all earlier messages
-            self._send_admin(MsgType.TEST_REQUEST, (Tag.TEST_REQ_ID, _BACKLOG_TEST))
+        elif self._stored and self._stored.needs_acknowledgement and now >= self._sync_at:
+            self._sync_at = now + min(self._interval, SYNC_SECONDS)
+            self._send_admin(MsgType.TEST_REQUEST, (Tag.TEST_REQ_ID, f"{_SYNC}{self._stored.written}"))
         elif now - self._writer.active_at >= self._interval:
             self._send_admin(MsgType.HEARTBEAT)
 
@@ -277,7 +283,8 @@ class Session:
         mailbox, self._interval = self._application, int(logon[Tag.HEART_BT_INT])
         reset = logon.get(Tag.RESET_SEQ_NUM_FLAG) == "Y"
         self._next_expected = 0 if reset else int(logon.get(Tag.NEXT_EXPECTED_MSG_SEQ_NUM, "0"))
-        self._attach = Attach(mailbox.name, mailbox.with_reports, logon.number, reset, mailbox.trader)
+        self._day = _day_of(logon, mailbox.reset_ms)
+        self._attach = Attach(mailbox.name, mailbox.with_reports, logon.number, reset, mailbox.trader, self._day)
         self._submit(self._attach)
 
     def _logon_problem(self, logon: Message) -> str | None:
@@ -306,13 +313,13 @@ class Session:
             return
         self._attach, self.is_logged_on, self._heard_at = None, True, self._clock.monotonic()
         self._next_in, self._queue, self._gap_end, self._ask_again_at = attached.next_in, {}, 0, None
-        self._test_backlog_at = self._heard_at + BACKLOG_SECONDS
+        self._sync_at = self._heard_at + SYNC_SECONDS
         terms = (Tag.ENCRYPT_METHOD, 0), (Tag.HEART_BT_INT, self._interval)
         self._outbox.begin(attached, compose(MsgType.LOGON, [*terms, (Tag.RESET_SEQ_NUM_FLAG, "Y" * attach.reset)]))
         if 0 < self._next_expected < attached.number:  # such a client sends no ResendRequest
             self._outbox.resend(self._next_expected, attached.number)
         elif self._stored:
-            self._stored.confirm(self._next_expected)
+            self._stored.acknowledge(self._next_expected - 1)
         if attach.number < self._next_in:
             return
         if attach.with_reports:
@@ -444,11 +451,15 @@ class Session:
     def _process_admin(self, message: Message) -> None:
         if message.type == MsgType.TEST_REQUEST:
             self._send_admin(MsgType.HEARTBEAT, (Tag.TEST_REQ_ID, echoed(message[Tag.TEST_REQ_ID], _TEST_REQ_ID_BYTES)))
-        elif message.type == MsgType.HEARTBEAT and message.get(Tag.TEST_REQ_ID) == _BACKLOG_TEST and self._stored:
-            self._stored.confirm(self._stored.written + 1)
+        elif message.type == MsgType.HEARTBEAT and self._stored:
+            id = message.get(Tag.TEST_REQ_ID, "")  # a client answers only when it has all earlier messages
+            if id.startswith(_SYNC) and is_count(number := id.removeprefix(_SYNC)):
+                self._stored.acknowledge(int(number))
         elif message.type == MsgType.RESEND_REQUEST:
             self._resend(message)
         elif message.type == MsgType.LOGOUT:
+            # At the end of its day, QuickFIX sends a Logout and discards its input at once.
+            self._awaits_logout = _day_of(message, self._application.reset_ms) == self._day
             self._log_out("logout")
         elif message.type == MsgType.LOGON:
             self._log_out("invalid_message", "a further Logon needs ResetSeqNumFlag")
@@ -514,6 +525,17 @@ class Session:
             self._answered_at = self._clock.monotonic()
         self.unanswered += 1
         self._batches[-1].append(command)
+
+
+def _day_of(message: Message, reset_ms: int | None) -> int:
+    """Return when the day of a message began, or 0 without a reset time.
+
+    The client resets its numbers by its own clock. So SendingTime decides, and the gateway's clock may differ.
+    """
+    if reset_ms is None:
+        return 0
+    sent = milliseconds(message[Tag.SENDING_TIME]) or 0
+    return sent - (sent - reset_ms) % _DAY_MS
 
 
 def _without_original_time(message: Message) -> Problem | None:

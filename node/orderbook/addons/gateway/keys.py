@@ -12,7 +12,7 @@ import hmac
 import re
 from collections import Counter
 from collections.abc import Iterator
-from datetime import datetime
+from datetime import datetime, time
 from enum import StrEnum
 from functools import cached_property
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
@@ -70,13 +70,17 @@ class _Terms(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True, dic
 
 
 class FixKey(_Terms):
-    """The credentials and the settings of a FIX session. ``comp_id`` is the SenderCompID of its client."""
+    """The credentials and the settings of a FIX session. ``comp_id`` is the SenderCompID of its client.
+
+    After ``reset_time``, a time of day in UTC, the client's sequence numbers may begin at 1 again.
+    """
 
     comp_id: str
     password: str
     kind: SessionKind = SessionKind.ORDERS
     cancel_on_disconnect: bool = False
     self_trade: SelfTrade = SelfTrade.ALLOW
+    reset_time: Annotated[time, msgspec.Meta(tz=False)] | None = None
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -95,6 +99,12 @@ class FixKey(_Terms):
     @property
     def id(self) -> str:
         return self.comp_id
+
+    @property
+    def reset_ms(self) -> int | None:
+        """``reset_time`` in milliseconds from 00:00."""
+        at = self.reset_time
+        return None if at is None else 1000 * (3600 * at.hour + 60 * at.minute + at.second)
 
     def has_password(self, password: str) -> bool:
         return hmac.compare_digest(self.password.encode(), password.encode(errors="replace"))

@@ -639,7 +639,8 @@ class Attach(Command):
     """Make the session the owner of a mailbox, and append an admin item. The first one creates the mailbox.
 
     ``number`` is that of the inbound message. With ``reset``, it must be 1, and the items are numbered from 1 again.
-    Only a gateway or an administrator may send it.
+    ``day`` is the time at which the client's day began, if it has a schedule. Once in each day, a number that is too
+    low resets the mailbox too. Only a gateway or an administrator may send it.
     """
 
     name: MailboxName
@@ -647,9 +648,10 @@ class Attach(Command):
     number: int
     reset: bool = False
     trader: _Trader = ""
+    day: int = 0
 
     def encoded(self) -> Row:
-        return (c.ATTACH, self.name, self.trader or None, self.with_reports, self.number, self.reset)
+        return (c.ATTACH, self.name, self.trader or None, self.with_reports, self.number, self.reset, self.day)
 
 
 @command(c.DELIVER, TRADERS, needs_session=True)

@@ -554,6 +554,7 @@ class MailboxChanged(BaseEvent):
     """The numbers of a mailbox after a command for it, and before the command that this delivers.
 
     ``number`` is that of the item that it has appended, or 0. ``sent`` is the last item that an owner has passed on.
+    The items before the number ``renumbered_end`` had other numbers before the last reset.
     """
 
     kind = EventKind.MAILBOX_CHANGED
@@ -564,6 +565,7 @@ class MailboxChanged(BaseEvent):
     next_in: int
     next_out: int
     sent: int
+    renumbered_end: int
 
 
 @dataclass(slots=True)

@@ -52,7 +52,8 @@ def _record_sent(book: Book, command: CommandReader, mailbox: Mailbox) -> None:
 def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: str, name: str) -> int:
     with_reports, reset = command.field(at.ATTACH_WITH_REPORTS), command.field(at.ATTACH_RESET)
     number, session, table = command.field(at.ATTACH_NUMBER), book.batch.session, book.mailboxes
-    if not command.ends_at(at.ATTACH_RESET) or with_reports not in _FLAGS or reset not in _FLAGS or number < 1:
+    day = command.field(at.ATTACH_DAY)
+    if not command.ends_at(at.ATTACH_DAY) or with_reports not in _FLAGS or reset not in _FLAGS or number < 1 or day < 0:
         return c.MALFORMED
     if not book.batch.may_attach:
         return book.explain(c.NOT_PERMITTED, "only a gateway or an administrator can attach a mailbox")
@@ -62,14 +63,15 @@ def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: s
         return c.ACCOUNT_IS_CLOSED
     if known is None and (len(table.by_key) >= c.MAX_MAILBOXES or len(table.of_trader(trader)) >= c.MAILBOXES_OF_ONE):
         return c.TOO_MANY_MAILBOXES
-    mailbox = known or Mailbox(trader, name, with_reports == YES, book.recovery())
+    mailbox = known or Mailbox(trader, name, with_reports == YES, book.recovery(), day=day)
     if mailbox.with_reports != (with_reports == YES):
         return c.MAILBOX_DIFFERS
     if mailbox.owner not in (0, session.id):
         return c.MAILBOX_IN_USE
-    if reset == NO and mailbox.needs_reset(book.recovery()):
+    resets = reset == YES or (day > mailbox.day and (number == 1 or number < mailbox.next_in))
+    if not resets and mailbox.needs_reset(book.recovery()):
         return c.RESET_REQUIRED
-    if reset == NO and number < mailbox.next_in:
+    if not resets and number < mailbox.next_in:
         return book.explain(c.NUMBER_TOO_LOW, f"the next number is {mailbox.next_in}")
     if reset == YES and number != 1:
         return book.explain(c.WRONG_NUMBER, "a reset has the number 1")
@@ -79,13 +81,14 @@ def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: s
     table.attach(mailbox, session.id, book.batch.log_index)
     mailbox.recovery = book.recovery()
     item = pack_text_item(book.now, b"", is_admin=True)
-    if reset == YES:
+    if resets:
         table.reset(mailbox, item)
+        mailbox.day = max(mailbox.day, day)
     else:
         table.extend(mailbox, [item])
-    if reset == YES or number == mailbox.next_in:
+    if number == mailbox.next_in:
         mailbox.next_in = number + 1
-    return _changed(book, mailbox, 1 if reset == YES else mailbox.next_out - 1)
+    return _changed(book, mailbox, 1 if resets else mailbox.next_out - 1)
 
 
 def _deliver(book: Book, command: CommandReader, mailbox: Mailbox) -> int:
@@ -123,8 +126,8 @@ def _append(book: Book, command: CommandReader, mailbox: Mailbox) -> int:
 
 
 def _changed(book: Book, mailbox: Mailbox, number: int) -> int:
-    trader, name = mailbox.trader, mailbox.name
-    book.events.write(c.MAILBOX_CHANGED, trader, name, number, mailbox.next_in, mailbox.next_out, mailbox.sent)
+    numbers = (number, mailbox.next_in, mailbox.next_out, mailbox.sent, mailbox.renumbered_end)
+    book.events.write(c.MAILBOX_CHANGED, mailbox.trader, mailbox.name, *numbers)
     return c.OK
 
 

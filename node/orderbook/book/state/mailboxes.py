@@ -52,6 +52,8 @@ class Mailbox:
     next_out: int = 1
     sent: int = 0
     dropped: int = 0  # the number of the last item that was dropped for lack of memory
+    day: int = 0  # of the Attach with which its numbers began
+    renumbered_end: int = 0  # ``next_out`` after the last reset
     owner: int = 0  # the id of a session
     attached_index: int = 0
     chain: int = 0  # a checksum of all items that were ever kept
@@ -86,7 +88,7 @@ class Mailbox:
         return recovery != self.recovery or max(self.next_in, self.next_out) > c.MAX_MAILBOX_NUMBER
 
     def row(self) -> tuple[Any, ...]:
-        numbers = (self.recovery, self.next_in, self.next_out, self.sent, self.dropped)
+        numbers = (self.recovery, self.next_in, self.next_out, self.sent, self.dropped, self.day, self.renumbered_end)
         return (self.trader, self.name, self.with_reports, *numbers, self.owner, self.attached_index, self.chain)
 
 
@@ -162,6 +164,7 @@ class MailboxTable:
         missing = unsent - len(mailbox.unsent_queue.items)
         self._drop_all_sent(mailbox)
         mailbox.next_out, mailbox.sent, mailbox.dropped = unsent + 2, 0, missing + 1 if missing else 0
+        mailbox.next_in, mailbox.renumbered_end = 1, mailbox.next_out
         if mailbox.with_reports and not missing:
             self._push(mailbox.unsent_queue, [item])
             mailbox.unsent_queue.items.rotate(1)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
+from datetime import time
 from decimal import Decimal
 from pathlib import Path
 from typing import TypeVar
@@ -43,7 +44,10 @@ async def start_gateways(group: LocalGroup, directory: Path, spot_port: int | No
             if key.secret:
                 typer.echo(export_line(key))
     if fix_port is not None:
-        new = [FixKey(kind.name.replace("_", ""), new_password(), kind, trader=TRADER) for kind in SessionKind]
+        new = [
+            FixKey(kind.name.replace("_", ""), new_password(), kind, reset_time=time(0), trader=TRADER)
+            for kind in SessionKind
+        ]
         sessions = _own_keys(file, FixKey, new)
         port, where = await _start(group, "fix", "fix", file, fix_port)
         typer.echo(f"FIX gateway: 127.0.0.1:{port}, TargetCompID {COMP_ID}, {where}")

@@ -64,6 +64,14 @@ def add(
     self_trade: Annotated[
         SelfTrade | None, typer.Option(help="Self-trade mode of the FIX session's orders; by default allow.")
     ] = None,
+    reset_time: Annotated[
+        datetime | None,
+        typer.Option(
+            formats=["%H:%M:%S", "%H:%M"],
+            metavar="HH:MM[:SS]",
+            help="Time in UTC after which the FIX session's numbers may start at 1 each day; by default never.",
+        ),
+    ] = None,
     as_json: AsJson = False,
 ) -> None:
     """Create an API key or a FIX session, and print it with its secret.
@@ -74,15 +82,16 @@ def add(
     """
     key: Key
     if fix is None:
-        if kind or cancel_on_disconnect or self_trade:
-            raise typer.BadParameter("--kind, --cancel-on-disconnect and --self-trade need --fix")
+        if kind or cancel_on_disconnect or self_trade or reset_time:
+            raise typer.BadParameter("--kind, --cancel-on-disconnect, --self-trade and --reset-time need --fix")
         key = new_key(trader, label, right, expires, allow, public_key)
     elif right or public_key:
         raise typer.BadParameter("--fix excludes --right and --public-key; use --kind drop_copy for a reader")
     else:
         settings = kind or SessionKind.ORDERS, cancel_on_disconnect, self_trade or SelfTrade.ALLOW
+        daily = reset_time.time() if reset_time else None
         with _checking():
-            key = FixKey(fix, new_password(), *settings, **_terms(trader, label, expires, allow))
+            key = FixKey(fix, new_password(), *settings, daily, **_terms(trader, label, expires, allow))
     store_key(keys, key)
     print_result(with_secrets(key), export_line(key), as_json)
 
@@ -242,12 +251,17 @@ def with_secrets(key: Key) -> dict[str, Any]:
 
 def description(key: Key) -> dict[str, Any]:
     """Return the fields of a key that are not confidential."""
-    own = ("kind", "cancel_on_disconnect", "self_trade") if isinstance(key, FixKey) else ("rights",)
+    own: dict[str, Any]
+    if isinstance(key, FixKey):
+        own = {"kind": key.kind, "cancel_on_disconnect": key.cancel_on_disconnect, "self_trade": key.self_trade}
+        own["reset_time"] = key.reset_time and key.reset_time.isoformat()
+    else:
+        own = {"rights": key.rights}
     return {
         "id": key.id,
         "trader": key.trader,
         "label": key.label,
-        **{name: getattr(key, name) for name in own},
+        **own,
         "expires": key.expires and key.expires.isoformat(),
         "expired": key.has_expired(int(time.time() * 1000)),
         "addresses": key.addresses,

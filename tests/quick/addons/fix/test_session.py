@@ -83,8 +83,8 @@ def test_a_backlog_counts_as_sent_as_far_as_it_was_resent(venue: Venue) -> None:
 def test_a_client_that_does_not_ask_for_its_backlog_confirms_it_with_a_heartbeat(venue: Venue) -> None:
     client = log_on_with_a_backlog(venue)
     venue.wait(6)
-    assert client.take(112) == ["1 6 112=SYNC"]
-    client.send("0|112=SYNC")
+    assert client.take(112) == ["1 6 112=SYNC-5"]
+    client.send("0|112=SYNC-5")
     client.close()
     assert recorded_as_sent(venue) == 6
 

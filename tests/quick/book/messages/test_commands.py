@@ -90,7 +90,7 @@ PINNED = [
         book.Move("x", 1, [book.Movement("t", "u", "A", 2), book.Movement("u", "v", "B", 3)], "r"),
         "919c19a178a17201a174a14102a175a175a14203a176",
     ),
-    (book.Attach("m", True, 1, False, "t"), "919621a16da174c301c2"),
+    (book.Attach("m", True, 1, False, "t", 2), "919721a16da174c301c202"),
     (book.Deliver("m", 1, 2, 3, "r", CancelOrder(4), "t", "l"), "919a22a16da174010203a172a16c0204"),
     (book.Deliver("m", 1, 2, 3), "919822a16dc0010203a0a0"),
     (book.Append("m", 1, "x", True, 2, "t"), "919723a16da17401a178c302"),

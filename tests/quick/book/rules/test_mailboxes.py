@@ -90,7 +90,7 @@ def market() -> Market:
 @pytest.fixture
 def desk(market: Market) -> Desk:
     desk = Desk(market)
-    assert desk.attach() == "1 2 2 0"  # the item's number, next_in, next_out and sent
+    assert desk.attach() == "1 2 2 0 0"  # the item's number, next_in, next_out and sent
     return desk
 
 
@@ -165,7 +165,7 @@ def test_a_number_is_executed_once_and_only_for_the_owner(desk: Desk) -> None:
     assert desk.append("x") == ["rejected 0 not_attached"]
     assert other.attach(3, with_reports=False) == "mailbox_differs"
     assert other.attach(2) == "number_too_low"
-    assert other.attach(7) == "4 3 5 0"  # the messages from 3 on are still expected
+    assert other.attach(7) == "4 3 5 0 0"  # the messages from 3 on are still expected
     assert [line.split()[1] for line in desk.lines()[:2]] == ["new", "ended"]
 
 
@@ -174,7 +174,7 @@ def test_a_reset_keeps_the_unsent_items(desk: Desk) -> None:
         desk.append(text, sent=2)
     desk.append(None, sent=1)
     assert desk.attach(5, reset=True) == "wrong_number"
-    assert desk.attach(reset=True) == "1 2 4 0"
+    assert desk.attach(reset=True) == "1 2 4 0 0"
     assert [(item.number, item.is_admin, item.text) for item in desk.items()] == [
         (1, True, ""),
         (2, False, "b"),
@@ -189,7 +189,7 @@ def test_a_takeover_or_a_large_number_requires_a_reset(desk: Desk) -> None:
     desk.market.take_over(predecessors=2)
     desk.market.close_session(1, cancel=True)
     assert (desk.view.needs_reset, desk.attach(3)) == (True, "reset_required")
-    assert desk.attach(reset=True) == "1 2 5 0"
+    assert desk.attach(reset=True) == "1 2 5 0 0"
     assert [item.recovery for item in desk.items(3)] == [0, 2]
     desk.do(Deliver("DESK", 0, 2, MAX_MAILBOX_NUMBER + 1, trader="bob"))
     assert desk.attach(MAX_MAILBOX_NUMBER + 1) == "reset_required"
@@ -198,12 +198,12 @@ def test_a_takeover_or_a_large_number_requires_a_reset(desk: Desk) -> None:
 def test_only_a_mailbox_without_reports_skips_numbers_and_only_others_deliver_commands(desk: Desk) -> None:
     prices = Desk(desk.market, "PRICES")
     prices.attach(with_reports=False)
-    assert prices.append("x", skip=10_000) == ["mailbox_changed bob PRICES 2 2 10003 0"]
+    assert prices.append("x", skip=10_000) == ["mailbox_changed bob PRICES 2 2 10003 0 0"]
     assert prices.append(None, skip=10_001) == desk.append(None, skip=1) == ["rejected 0 malformed"]
     assert (
         desk.append("é" * 513) == prices.do(Deliver("PRICES", 0, 2, 3, "", bid(1), "bob")) == ["rejected 0 malformed"]
     )
-    assert prices.attach(with_reports=False, reset=True) == "1 2 2 0"
+    assert prices.attach(with_reports=False, reset=True) == "1 2 2 0 0"
 
 
 def test_the_largest_mailbox_loses_its_oldest_items_when_the_memory_is_full(desk: Desk) -> None:
@@ -214,7 +214,7 @@ def test_the_largest_mailbox_loses_its_oldest_items_when_the_memory_is_full(desk
     assert (desk.view.first, desk.view.next_out, small.view.first) == (131, 252, 1)
     assert desk.view.bytes + small.view.bytes == market.machine.statistics().mailbox_bytes <= 200_000
     assert max(map(len, market.machine.snapshot())) <= 64 << 10
-    assert desk.attach(reset=True) == "1 2 223 0"
+    assert desk.attach(reset=True) == "1 2 223 0 0"
     assert (desk.view.first, desk.items()[0].number) == (102, 102)  # the reader still sees that items are missing
 
 
@@ -295,7 +295,7 @@ def test_dropped_items_that_were_not_sent_are_counted() -> None:
 def test_the_number_of_mailboxes_is_limited_and_an_admin_drops_unused_ones() -> None:
     desk = Desk(market := Market())
     empty = market.machine.state_hash
-    assert desk.attach() == "1 2 2 0"
+    assert desk.attach() == "1 2 2 0 0"
     assert market.do(DropMailbox("DESK", "bob")) == ["rejected 0 mailbox_in_use"]
     market.close_session(1, cancel=False)
     assert market.do(DropMailbox("DESK", "bob")) == ["mailbox_dropped bob DESK"]
@@ -318,7 +318,7 @@ def test_only_a_gateway_attaches_for_a_trader_who_cancels_while_suspended(desk: 
     market.as_gateway("bob")
     assert market.do(Suspend("alice")) == ["rejected 0 not_permitted"]
     assert market.do(Attach("DESK", True, 3)) == ["rejected 0 not_permitted"]  # without a session
-    assert desk.attach(3) == "3 4 4 0"
+    assert desk.attach(3) == "3 4 4 0 0"
     assert [*map(public, market.raw_events)] == [None]
     assert market.machine.visible(market.raw_events, 0, "alice", market.context.role) == [None]
     assert desk.deliver(bid(2)) == ["rejected 2 trader_suspended"]

@@ -39,27 +39,30 @@ def _record(mailbox: Mailbox, sent: int) -> None:
 
 
 def _changed(state: State, mailbox: Mailbox, number: int) -> None:
-    state.emit("mailbox_changed", mailbox.trader, mailbox.name, number, mailbox.next_in, mailbox.next_out, mailbox.sent)
+    numbers = (number, mailbox.next_in, mailbox.next_out, mailbox.sent, mailbox.renumbered_end)
+    state.emit("mailbox_changed", mailbox.trader, mailbox.name, *numbers)
 
 
-def attach(state: State, name: str, with_reports: bool, number: int, reset: bool, trader: str) -> None:
+def attach(state: State, name: str, with_reports: bool, number: int, reset: bool, trader: str, day: int) -> None:
     key, known = _find(state, name, trader)
-    require(within(number), "malformed")
+    require(within(number) and within(day, 0), "malformed")
     require(state.session and (state.is_gateway or state.role == "admin"), "not_permitted")
     require(key[0] not in state.closed, "account_closed")
     own = sum(each.trader == key[0] for each in state.mailboxes.values())
     require(known or (own < 8 and len(state.mailboxes) < 1024), "too_many_mailboxes")
-    mailbox = known or Mailbox(*key, with_reports)
+    mailbox = known or Mailbox(*key, with_reports, day=day)
     require(mailbox.with_reports == with_reports, "mailbox_differs")
     require(mailbox.owner in (0, state.session), "mailbox_in_use")
+    require(not reset or number == 1, "wrong_number")
+    reset = reset or (day > mailbox.day and number < max(mailbox.next_in, 2))
     require(reset or not mailbox.needs_reset, "reset_required")
     require(reset or number >= mailbox.next_in, "number_too_low")
-    require(not reset or number == 1, "wrong_number")
     state.mailboxes[key] = mailbox
     mailbox.owner, mailbox.attached_index, mailbox.was_taken_over = state.session, state.index, False
     unsent = [item for each, item in mailbox.items.items() if each > mailbox.sent] if reset else []
     if reset:
         mailbox.items, mailbox.next_in, mailbox.next_out, mailbox.sent = {}, 1, 1, 0
+        mailbox.day, mailbox.renumbered_end = max(day, mailbox.day), len(unsent) + 2
     first = mailbox.next_out
     for item in (Item(state.now, is_admin=True), *unsent):
         mailbox.add(item)

@@ -333,6 +333,8 @@ class Mailbox:
     owner: int = 0
     attached_index: int = 0
     was_taken_over: bool = False
+    day: int = 0
+    renumbered_end: int = 0
     items: dict[int, Item] = field(default_factory=dict)
 
     @property
