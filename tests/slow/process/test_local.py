@@ -19,7 +19,7 @@ from orderbook import AsyncClient
 from orderbook.book._compiled import OPTION
 from orderbook.cli.run.sandbox import FUNDS
 from orderbook.installation import INTERPRETED
-from support.ports import is_free
+from support.ports import free_ports, is_free
 from support.process.processes import SECONDS, command, finish, local, sandbox, start_command, until
 
 
@@ -101,19 +101,23 @@ async def test_the_group_does_not_start_without_the_auth_option(tmp_path: Path) 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux signals a process when its parent ends")
 async def test_nodes_exit_with_their_parent_process(tmp_path: Path) -> None:
-    async with local(tmp_path, "--nodes", 1) as group:
+    port = free_ports(1)
+    async with local(tmp_path, "--nodes", 1, "--port", port) as group:
+        assert not is_free(port)
         group.process.kill()
-        await until(lambda: is_free(int(group.nodes.rsplit(":", 1)[1])), "the node is gone")
+        await until(lambda: is_free(port), "the node is gone")
 
 
 async def test_the_next_start_ends_the_processes_that_a_killed_group_has_left(tmp_path: Path) -> None:
-    async with local(tmp_path, "--nodes", 1, "--no-history") as killed:
+    port = free_ports(1)
+    async with local(tmp_path, "--nodes", 1, "--no-history", "--port", port) as killed:
         node = int((tmp_path / "node-1" / "member" / "lock").read_text())
         os.kill(node, signal.SIGSTOP)  # it now survives its parent, as on macOS
         killed.process.kill()
     try:
+        assert not is_free(port)
         async with local(tmp_path, "--nodes", 1, "--no-history"):
-            assert is_free(int(killed.nodes.rsplit(":", 1)[1]))
+            assert is_free(port)
     except AssertionError:
         os.kill(node, signal.SIGKILL)
         raise
