@@ -65,7 +65,7 @@ def test_an_invalid_or_large_context_is_rejected(received: Any) -> None:
 def test_an_entry_without_a_context_uses_one_byte_for_it() -> None:
     entry = entry_of(PROPOSAL, stamp_ms=0x0102030405060708, elapsed_ms=0x0A0B)
     times = "0102030405060708" + "0000000000000a0b"
-    assert entry.hex() == "01" + times + "9196919701c404" + b"body".hex() + "020c010000" + "a5616c696365010703c0"
+    assert entry.hex() == "01" + times + "9196919801c404" + b"body".hex() + "020c010000c0" + "a5616c696365010703c0"
 
 
 def test_a_batch_without_a_context_has_the_same_encoding_as_before() -> None:

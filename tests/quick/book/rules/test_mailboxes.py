@@ -90,7 +90,7 @@ def market() -> Market:
 @pytest.fixture
 def desk(market: Market) -> Desk:
     desk = Desk(market)
-    assert desk.attach() == "1 2 2 0 0"  # the item's number, next_in, next_out and sent
+    assert desk.attach() == "1 2 2 0 0"  # the item's number, next_in, next_out, sent and renumbered_end
     return desk
 
 
@@ -174,7 +174,7 @@ def test_a_reset_keeps_the_unsent_items(desk: Desk) -> None:
         desk.append(text, sent=2)
     desk.append(None, sent=1)
     assert desk.attach(5, reset=True) == "wrong_number"
-    assert desk.attach(reset=True) == "1 2 4 0 0"
+    assert desk.attach(reset=True) == "1 2 4 0 4"
     assert [(item.number, item.is_admin, item.text) for item in desk.items()] == [
         (1, True, ""),
         (2, False, "b"),
@@ -189,7 +189,7 @@ def test_a_takeover_or_a_large_number_requires_a_reset(desk: Desk) -> None:
     desk.market.take_over(predecessors=2)
     desk.market.close_session(1, cancel=True)
     assert (desk.view.needs_reset, desk.attach(3)) == (True, "reset_required")
-    assert desk.attach(reset=True) == "1 2 5 0 0"
+    assert desk.attach(reset=True) == "1 2 5 0 5"
     assert [item.recovery for item in desk.items(3)] == [0, 2]
     desk.do(Deliver("DESK", 0, 2, MAX_MAILBOX_NUMBER + 1, trader="bob"))
     assert desk.attach(MAX_MAILBOX_NUMBER + 1) == "reset_required"
@@ -203,7 +203,7 @@ def test_only_a_mailbox_without_reports_skips_numbers_and_only_others_deliver_co
     assert (
         desk.append("é" * 513) == prices.do(Deliver("PRICES", 0, 2, 3, "", bid(1), "bob")) == ["rejected 0 malformed"]
     )
-    assert prices.attach(with_reports=False, reset=True) == "1 2 2 0 0"
+    assert prices.attach(with_reports=False, reset=True) == "1 2 2 0 2"
 
 
 def test_the_largest_mailbox_loses_its_oldest_items_when_the_memory_is_full(desk: Desk) -> None:
@@ -214,7 +214,7 @@ def test_the_largest_mailbox_loses_its_oldest_items_when_the_memory_is_full(desk
     assert (desk.view.first, desk.view.next_out, small.view.first) == (131, 252, 1)
     assert desk.view.bytes + small.view.bytes == market.machine.statistics().mailbox_bytes <= 200_000
     assert max(map(len, market.machine.snapshot())) <= 64 << 10
-    assert desk.attach(reset=True) == "1 2 223 0 0"
+    assert desk.attach(reset=True) == "1 2 223 0 223"
     assert (desk.view.first, desk.items()[0].number) == (102, 102)  # the reader still sees that items are missing
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from orderbook.addons.fix.codec import Decoder, compose
 from orderbook.addons.fix.session import Session
 from orderbook.book import Command, MailboxItems, MailboxPage, Rejected, encode_commands
-from orderbook.client.transport.mailboxes import TIMEOUT_MS
+from orderbook.client.transport.gateway_stream import TIMEOUT_MS
 from raftgroup.sessions.client import SessionClient
 from raftgroup.sessions.errors import GroupError
 from support.fix.session_layer import GATEWAY, first_events, messages_in
