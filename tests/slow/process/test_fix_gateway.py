@@ -130,7 +130,8 @@ async def test_order_entry_and_drop_copy_get_the_same_reports_from_every_api(ven
     await other.expect("8|150=F|39=2|12=0.08|479=USD")
     reports.append(await desk.expect("8|150=F|39=1|32=0.4|31=100.00"))
     await venue.admin.place("bid", venue.pair, "2", "50", trader=venue.alice)
-    reports.append(await desk.expect("8|150=0|11=|38=2.0"))
+    reports.append(await desk.expect("8|150=0|38=2.0"))
+    assert reports[-1][11] == f"#{reports[-1][37]}"
     reports.append(await desk.ask("F|11=b|41=a", "8|150=4|11=b|41=a"))
     assert [content(await copy.next()) for _ in reports] == [*map(content, reports)]
     await copy.ask(venue.order("c"), "j|372=D|380=3")
