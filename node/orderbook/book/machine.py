@@ -96,6 +96,11 @@ class OrderBook:
         """The mailboxes that have got an item or another owner since the caller cleared this set."""
         return self._book.mailboxes.changed
 
+    @property
+    def contested_mailboxes(self) -> set[Key]:
+        """The mailboxes that a second session has tried to attach since the caller cleared this set."""
+        return self._book.mailboxes.contested
+
     def fresh(self) -> OrderBook:
         """Return an empty book with the same configuration."""
         return OrderBook(self.pairs, self.accounts, self.assets)

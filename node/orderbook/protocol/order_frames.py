@@ -30,7 +30,7 @@ REJECTED         outcome, detail: see ``sessions.state.Outcome``
 UNAVAILABLE      reason: the request was not executed
 OUTCOME_UNKNOWN  message: the request may have been executed
 SEVERAL          [reply, ...]: replies that were ready at the same time; its own request number is 0
-ITEMS            first, next_out, [item, ...], is_last: the next items of a mailbox, or else those from ``first``
+ITEMS            first, next_out, [item, ...], is_last, is_contested: the next items, or else those from ``first``
 ===============  ===================================================================================================
 
 Only the role ``gateway`` may send FOR_TRADER and KEEP_ALL_ALIVE, and it has no sessions of its own. ``issued`` is the
@@ -41,7 +41,8 @@ READ subscribes to the items of a mailbox from the number ``start`` on. The node
 until it has sent 200 or 64 KiB. That reply has ``is_last``, and the client sends the next READ when it has room. Every
 other reply ends the READ too. ``attached`` is the log index of the owner's ``Attach``; if that no longer holds, the
 reply is REJECTED. A further READ of the mailbox at this node ends the earlier one: with DONE if it comes from the same
-stream, and otherwise with UNAVAILABLE.
+stream, and otherwise with UNAVAILABLE. If another session tries to attach the mailbox, the node sends ITEMS with
+``is_contested`` and without items.
 
 Compatibility: a later version may append fields, which receivers ignore. A request of an unknown kind closes the
 connection. A client ignores a reply of an unknown kind, unless it waits for a reply with that request number.
@@ -188,6 +189,7 @@ class ItemsReply(_Frame, tag=ReplyKind.ITEMS.value):
     next_out: int
     items: list[bytes]
     is_last: bool
+    is_contested: bool = False
 
 
 RequestFrame = SingleRequest | SeveralRequests

@@ -276,6 +276,18 @@ async def test_a_backup_host_takes_over_only_if_the_first_connection_fails_a_tes
     await backup.ask(venue.order("a"), "8|150=0")
 
 
+async def test_a_backup_host_takes_over_at_another_gateway(venue: Venue) -> None:
+    desk, backup = await venue.client("DESK"), venue.stranger("DESK")
+    backup.next_out = 2
+    async with AsyncExitStack() as cleanup:
+        port = (await venue.another_gateway(cleanup)).listener.port
+        waiting = asyncio.create_task(backup.log_on(port))
+        await desk.expect("1")
+        assert await desk.next() is None
+        check(await waiting or await backup.log_on(port), "A|34=3")  # after a stall, its first Logon has timed out
+    await venue.counted("disconnects_total", reason="heartbeat_timeout")
+
+
 async def test_malformed_oversized_and_slow_input_and_a_flood_of_connections_leave_others_alone(venue: Venue) -> None:
     desk, hostile = await venue.client("DESK"), await venue.client("HOSTILE", venue.bob)
     venue.gateway.listener.slots._unauthenticated._slots_of_one = 8

@@ -12,8 +12,9 @@ from support.client.nodes import SECONDS
 
 class Owner(MailboxSession):
     def __init__(self, stream: GatewayStream, trader: str = "bob", *, cancel_on_disconnect: bool = False) -> None:
-        self._changed = asyncio.Event()
+        self._changed, self.contested = asyncio.Event(), asyncio.Event()
         super().__init__(stream, trader, self._changed.set, cancel_on_disconnect=cancel_on_disconnect)
+        self.on_contested = self.contested.set
 
     async def read(self, attached: MailboxChanged, start: int) -> MailboxPage:
         async with asyncio.timeout(SECONDS):

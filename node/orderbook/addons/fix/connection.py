@@ -169,6 +169,7 @@ class Connection(asyncio.Protocol):
         logger.info("admitted a Logon", extra={"fields": {"address": self.accepted.address, "comp_id": key.comp_id}})
         stream = self._shared.access.stream
         self._mailbox = MailboxSession(stream, key.trader, self.wake, cancel_on_disconnect=key.cancel_on_disconnect)
+        self._mailbox.on_contested = partial(self.call, self.session.challenge)
         if key.kind is not SessionKind.MARKET_DATA:
             return _Trading(self, self._shared, key)
         self._subscriber = self._shared.market_data.open(partial(self.call, self.session.send), self.close)

@@ -168,7 +168,7 @@ class Gateway(GatewayProcess):
             others = self._by_comp_id.setdefault(key.comp_id, [])
             if len(others) > 1:
                 return "already_connected"
-            for other in others:
+            for other in others:  # the group tells only a connection that reads its mailbox, so not one for market data
                 other.call(other.session.challenge)
             others.append(connection)
         return key

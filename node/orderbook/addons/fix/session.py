@@ -116,6 +116,7 @@ class Session:
         self._ask_again_at: float | None = None
         self._next_expected = 0  # NextExpectedMsgSeqNum of the Logon, if it has one
         self._challenged_at: float | None = None  # until a message arrives
+        self._next_challenge_at = 0.0
         self._is_deferred = False
         self._further_replies: Iterator[str | Execute] | None = None  # to the last message
         self._interval = 0
@@ -209,8 +210,9 @@ class Session:
 
     def challenge(self) -> None:
         """Test the client, because another connection wants its session. The connection ends if it stays silent."""
-        if self.attached is not None and self._logout is None and self._challenged_at is None:
-            self._challenged_at = self._clock.monotonic()
+        now, is_active = self._clock.monotonic(), self.attached is not None and self._logout is None
+        if is_active and self._challenged_at is None and now >= self._next_challenge_at:
+            self._challenged_at, self._next_challenge_at = now, now + CHALLENGE_SECONDS
             self._send_admin(MsgType.TEST_REQUEST, (Tag.TEST_REQ_ID, "TEST"))
 
     def close(self, reason: str, detail: str = "") -> None:

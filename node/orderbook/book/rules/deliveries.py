@@ -67,10 +67,11 @@ def _attach(book: Book, command: CommandReader, known: Mailbox | None, trader: s
     if mailbox.with_reports != (with_reports == YES):
         return c.MAILBOX_DIFFERS
     if mailbox.owner not in (0, session.id):
+        table.contested.add((trader, name))
         return c.MAILBOX_IN_USE
-    resets = reset == YES or (day > mailbox.day and (number == 1 or number < mailbox.next_in))
-    if not resets and mailbox.needs_reset(book.recovery()):
+    if reset == NO and mailbox.needs_reset(book.recovery()):
         return c.RESET_REQUIRED
+    resets = reset == YES or (day > mailbox.day and (number == 1 or number < mailbox.next_in))
     if not resets and number < mailbox.next_in:
         return book.explain(c.NUMBER_TOO_LOW, f"the next number is {mailbox.next_in}")
     if reset == YES and number != 1:

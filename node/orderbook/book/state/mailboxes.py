@@ -93,12 +93,13 @@ class Mailbox:
 
 
 class MailboxTable:
-    """All mailboxes, oldest first. ``changed`` and ``unsent_dropped`` are not replicated."""
+    """All mailboxes, oldest first. ``changed``, ``contested`` and ``unsent_dropped`` are not replicated."""
 
     def __init__(self) -> None:
         self.by_key: dict[Key, Mailbox] = {}
         self.size = 0
         self.changed: set[Key] = set()  # those with a new item or owner; a node that has waiting readers clears it
+        self.contested: set[Key] = set()  # those that a second session has tried to attach; cleared like ``changed``
         self.unsent_dropped = 0
         self._by_trader: dict[str, list[Mailbox]] = {}
         self._by_owner: dict[int, list[Mailbox]] = {}
@@ -117,6 +118,7 @@ class MailboxTable:
 
     def remove(self, mailbox: Mailbox) -> None:
         del self.by_key[mailbox.trader, mailbox.name]
+        self.contested.discard((mailbox.trader, mailbox.name))
         if mailbox.owner:
             self._by_owner[mailbox.owner].remove(mailbox)
             self.changed.add((mailbox.trader, mailbox.name))  # its owner may be waiting for an item

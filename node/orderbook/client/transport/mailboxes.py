@@ -56,11 +56,14 @@ class MailboxSession:
 
     It ends 5 seconds after its last contact with the group. With ``cancel_on_disconnect``, its end cancels the orders
     that were delivered in it. All numbers are ticks, lots and units.
+
+    While it waits for items, it calls ``on_contested`` whenever another session has tried to attach its mailbox.
     """
 
     def __init__(
         self, stream: GatewayStream, trader: str, on_change: Callable[[], None], *, cancel_on_disconnect: bool = False
     ) -> None:
+        self.on_contested: Callable[[], None] = lambda: None
         self._stream = stream
         self._runtime = stream.runtime
         self._session = TraderSession(
@@ -125,7 +128,9 @@ class MailboxSession:
     def _on_reply(self, reading: _Reading, reply: ItemsReply | None, error: GroupError | None) -> None:
         if reading is not self._reading:
             return
-        if reply is not None:
+        if reply is not None and reply.is_contested:
+            self.on_contested()
+        elif reply is not None:
             reading.replies.append(reply)
             reading.is_requested = not reply.is_last
             self._on_change()

@@ -81,8 +81,13 @@ class MailboxReaders:
             del self._subscriptions[key]
 
     def _applied(self, _entry: object) -> None:
-        if changed := cast("OrderBook", self._group.machine).changed_mailboxes:
+        book = cast("OrderBook", self._group.machine)
+        if changed := book.changed_mailboxes:
             self._check(changed)
+        while contested := book.contested_mailboxes:
+            if (each := self._subscriptions.get(contested.pop())) is not None:
+                notice = ItemsReply(each.request.request, each.next, each.next, [], is_last=False, is_contested=True)
+                each.reader.reply_to_read(notice)
 
     def _check(self, keys: set[Key] | list[Key]) -> None:
         """Send the replies that are due for these mailboxes. Empties ``keys``."""

@@ -250,6 +250,16 @@ def test_a_challenged_connection_ends_unless_it_answers_a_test_request(venue: Ve
     assert (first.session.closed, backup.take()) == ((None, []) if answers else ("heartbeat_timeout", ["A 3"]))
 
 
+def test_a_client_that_answers_is_challenged_at_most_every_5_seconds(venue: Venue) -> None:
+    client, requests = log_on(venue), 0
+    for _ in range(8):
+        client.session.challenge()
+        requests += sum(message.startswith("1") for message in client.take())
+        client.send("0|112=TEST")
+        venue.wait(1)
+    assert requests == 2
+
+
 def test_a_gap_may_hold_1000_messages(venue: Venue) -> None:
     client = log_on(venue)
     client.write(b"".join(client.encoded("0", number) for number in range(3, 3 + MAX_QUEUED)))

@@ -195,6 +195,14 @@ def test_a_takeover_or_a_large_number_requires_a_reset(desk: Desk) -> None:
     assert desk.attach(MAX_MAILBOX_NUMBER + 1) == "reset_required"
 
 
+def test_a_new_day_does_not_replace_the_reset_after_a_takeover(desk: Desk) -> None:
+    """The restored mailbox may be from yesterday, while its client is in the middle of today."""
+    desk.do(Deliver("DESK", 0, 2, 5000, trader="bob"))
+    desk.market.take_over()
+    for number in (1, 300):
+        assert desk.do(Attach("DESK", True, number, trader="bob", day=1)) == ["rejected 0 reset_required"]
+
+
 def test_only_a_mailbox_without_reports_skips_numbers_and_only_others_deliver_commands(desk: Desk) -> None:
     prices = Desk(desk.market, "PRICES")
     prices.attach(with_reports=False)

@@ -83,6 +83,18 @@ async def test_an_orderly_close_frees_the_mailbox_at_once_and_cancels_its_orders
             await second.read(attached, 1)
 
 
+async def test_the_owner_is_told_that_a_session_at_another_node_wants_its_mailbox(tmp_path):
+    async with Nodes(tmp_path) as nodes:
+        owner, other = Owner(nodes.gateway("ada")), Owner(nodes.gateway("bea"))
+        [attached] = await owner.send([Attach(NAME, True, 1, trader="bob")])
+        await owner.send([place(2)])
+        await owner.read(attached, 2)
+        await other.send([Attach(NAME, True, 3, trader="bob")])
+        await until(owner.contested.is_set)
+        await owner.send([place(3)])
+        assert [item.number for item in (await owner.read(attached, 3)).items] == [3]
+
+
 async def test_after_the_end_of_its_session_a_gateway_can_neither_send_nor_read(tmp_path):
     async with Nodes(tmp_path) as nodes:
         session = Owner(nodes.gateway())

@@ -54,8 +54,8 @@ def attach(state: State, name: str, with_reports: bool, number: int, reset: bool
     require(mailbox.with_reports == with_reports, "mailbox_differs")
     require(mailbox.owner in (0, state.session), "mailbox_in_use")
     require(not reset or number == 1, "wrong_number")
-    reset = reset or (day > mailbox.day and number < max(mailbox.next_in, 2))
     require(reset or not mailbox.needs_reset, "reset_required")
+    reset = reset or (day > mailbox.day and number < max(mailbox.next_in, 2))
     require(reset or number >= mailbox.next_in, "number_too_low")
     state.mailboxes[key] = mailbox
     mailbox.owner, mailbox.attached_index, mailbox.was_taken_over = state.session, state.index, False
