@@ -20,9 +20,9 @@ def body_of(fields: str) -> str:
     return f"35={fields}|".replace("|", SOH)
 
 
-def parsed(body: str) -> Message:
+def parsed(body: str, sending_time: str = "20300101-12:00:00.000") -> Message:
     """Return a body as a message. Unlike with a ``Decoder``, it may have any size."""
-    data = encode(body, 1, "DESK", "ORDERBOOK", "20300101-12:00:00.000")
+    data = encode(body, 1, "DESK", "ORDERBOOK", sending_time)
     return Message(data.decode("latin-1").rpartition(f"{SOH}10=")[0])
 
 

@@ -75,6 +75,7 @@ _REFERENCES = {
 }
 _ABOUT_AN_ORDER = (MsgType.ORDER_CANCEL_REQUEST, MsgType.ORDER_CANCEL_REPLACE_REQUEST)
 _FIRST_USER_DEFINED_TAG = 5000
+_MAX_SHOW = 210  # with the value 0, it asks for a hidden order
 # These fields describe a request, its parties or its pair. They ask for nothing, and so are ignored.
 DESCRIPTIVE_TAGS = frozenset((
     21, 22, 48, 58, 60, 75, 100, 107, 207, 229, 350, 351, 354, 355, 376, 377, 447, 448, 452, 453, 454, 455, 456, 523,
@@ -181,8 +182,7 @@ class OrderEntry:
             if scope != _ONE_PAIR and (scope != _ALL_ORDERS or _symbol(message)):
                 raise _Invalid("unsupported: MassCancelRequestType (530) must be 1, or 7 without a Symbol (55)")
             return CancelAll(pair=self._pair(message).name if scope == _ONE_PAIR else None)
-        first_sent = message.get(Tag.ORIG_SENDING_TIME)
-        if first_sent is not None and self._runtime.wall_ms() - (milliseconds(first_sent) or 0) > STALE_MS:
+        if Tag.ORIG_SENDING_TIME in message and self._age_ms(message) > STALE_MS:
             raise _Invalid(f"stale_order: OrigSendingTime (122) is more than {STALE_MS // 1000} s old")
         pair = self._pair(message)
         _check_terms(message, pair)
@@ -191,6 +191,11 @@ class OrderEntry:
         if message.type == MsgType.ORDER_CANCEL_REPLACE_REQUEST:
             return self._replacement(message, pair, price, quantity)
         return PlaceOrder(self._order(message, pair, price, quantity))
+
+    def _age_ms(self, resent: Message) -> int:
+        """Return the time since the first attempt. The client's own clock counts if it is ahead of the gateway's."""
+        now = max(self._runtime.wall_ms(), milliseconds(resent[Tag.SENDING_TIME]) or 0)
+        return now - (milliseconds(resent[Tag.ORIG_SENDING_TIME]) or 0)
 
     def _pair(self, message: Message) -> Pair:
         if (pair := self._listing.pairs.get(message.get(Tag.SYMBOL, ""))) is None:
@@ -284,7 +289,7 @@ def _check_other_fields(message: Message) -> None:
     for tag, value in zip(message.tags, message.values, strict=True):
         if tag in accepted or tag >= _FIRST_USER_DEFINED_TAG or value in NEUTRAL_VALUES.get(tag, ()):
             continue
-        if not _is_zero(value):
+        if not _is_zero(value) or tag == _MAX_SHOW:
             raise _Invalid(f"unsupported: tag {tag} is not offered in this message; omit it")
 
 

@@ -57,9 +57,10 @@ class Desk:
         self._listing = Listing(market.machine.query(Pairs()))
         self._entry = OrderEntry(Mock(random=Random(1), wall_ms=lambda: NOW_MS), self._listing, self_trade)
         self._next = 2
+        self.sending_time = NOW
 
     def send(self, fields: str) -> list[Message]:
-        message, own = parsed(body_of(fields)), []
+        message, own = parsed(body_of(fields), self.sending_time), []
         assert ORDERS_TABLE.check(message) is None
         for reply in self._entry.translate(message, self.market.machine.query(Orders("alice"))):
             if isinstance(reply, str):
@@ -191,7 +192,7 @@ def test_orders_have_the_self_trade_mode_of_their_session() -> None:
         ("40=2", "40=2|211=-0.01", 11, "unsupported: tag 211"),
         *[
             ("40=2", f"40=2|{term}", 11, "unsupported: tag")
-            for term in ("77=C", "423=1", "544=2", "386=1|336=A", "1138=1")
+            for term in ("77=C", "423=1", "544=2", "386=1|336=A", "1138=1", "210=0")
         ],
         ("40=2", "40=2|15=USDC", 11, "unsupported: Currency (15) must be ETH"),
         ("11=a", "11=a b", 99, "invalid_client_order_id"),
@@ -294,6 +295,12 @@ def test_old_cancels_run_but_possibly_resent_orders_do_not(desk: Desk) -> None:
     desk.ask(LIMIT.replace("D|", "D|97=Y|"), "j|379=a|372=D")
     desk.ask(LIMIT.replace("D|", "D|43=Y|122=20300101-11:59:31|"), "8|150=0")
     desk.ask("F|43=Y|97=Y|122=20300101-01:00:00|11=b|41=a", "8|150=4")
+
+
+def test_an_old_order_is_stale_although_the_clock_of_its_client_is_ahead(desk: Desk) -> None:
+    """The order is 140 s old, so its ClOrdID may be free again."""
+    desk.sending_time = "20300101-12:01:55"
+    desk.ask(LIMIT.replace("D|", "D|43=Y|122=20300101-11:59:35|"), "8|150=8|103=8")
 
 
 def test_long_or_strange_values_fit_into_an_item(desk: Desk) -> None:
