@@ -39,11 +39,6 @@ class Mailbox(Protocol):
     @property
     def trader(self) -> str: ...
 
-    @property
-    def reset_ms(self) -> int | None:
-        """The milliseconds from 00:00 UTC after which the client's numbers may begin at 1 again."""
-        ...
-
     def render(self, item: MailboxItem) -> str:
         """Return the body for an item that has an event."""
         ...
@@ -128,12 +123,13 @@ class MailboxOutbox(Outbox):
     are written only if the client asks for them. It may not need to, because the last gateway may have failed after it
     wrote them.
 
-    A client with a daily reset may discard its numbers while reports are on their way to it. Its reports therefore
-    count as sent only when it has acknowledged them.
+    A client that resets its numbers each day or at each Logon cannot ask for the reports that were on their way to it.
+    With ``may_reset``, reports therefore count as sent only when the client has acknowledged them.
     """
 
     def __init__(self, mailbox: Mailbox, writer: Writer, submit: Callable[[Command], None]) -> None:
         super().__init__(mailbox, writer, submit)
+        self.may_reset = False
         self._resend = range(0)
         self._backlog = range(0)
         self._sent = self._recorded = 0
@@ -145,7 +141,7 @@ class MailboxOutbox(Outbox):
         return bool(self._backlog) or self._has_reports_in_flight()
 
     def _has_reports_in_flight(self) -> bool:
-        return self._last_report > self._acknowledged and self._mailbox.reset_ms is not None
+        return self.may_reset and self._last_report > self._acknowledged
 
     @property
     def wanted(self) -> int | None:
@@ -163,13 +159,17 @@ class MailboxOutbox(Outbox):
         self._acknowledged = max(self._acknowledged, min(number, self.written))
         self._shorten_backlog(number + 1)
 
+    def acknowledge_written(self) -> None:
+        """Note that the client has read all that this connection has written. That may not include the backlog."""
+        self._acknowledged = self.written
+
     def _shorten_backlog(self, next_number: int) -> None:
         self._backlog = range(max(self._backlog.start, next_number), self._backlog.stop)
 
     def flushed(self) -> None:
         """Note that the socket has taken all that was written."""
         sent = self._backlog.start - 1 if self._backlog else self.written
-        self._sent = max(self._sent, min(sent, self._acknowledged)) if self._has_reports_in_flight() else sent
+        self._sent = max(self._sent, min(sent, self._acknowledged) if self._has_reports_in_flight() else sent)
         if self._sent - self._recorded >= UNRECORDED_ITEMS:
             self.record()
 

@@ -80,6 +80,11 @@ class Application(Mailbox, Protocol):
     @property
     def table(self) -> Table: ...
 
+    @property
+    def reset_ms(self) -> int | None:
+        """The milliseconds from 00:00 UTC after which the client's numbers may begin at 1 again."""
+        ...
+
     def receive(self, message: Message) -> Iterable[str | Execute] | None:
         """Return the bodies and commands for a valid message. With None, input waits for ``Session.resume``."""
         ...
@@ -161,7 +166,7 @@ class Session:
         """Note that the socket has taken all results of ``take_bytes``. Only then do their messages count as sent."""
         if self._stored and not self._writer.messages:
             if self._awaits_logout and self._writer.has_logged_out:
-                self._stored.acknowledge(self._stored.written)
+                self._stored.acknowledge_written()
             self._stored.flushed()
 
     def take_batches(self) -> list[list[Command]]:
@@ -318,6 +323,8 @@ class Session:
         self._sync_at = self._heard_at + SYNC_SECONDS
         terms = (Tag.ENCRYPT_METHOD, 0), (Tag.HEART_BT_INT, self._interval)
         self._outbox.begin(attached, compose(MsgType.LOGON, [*terms, (Tag.RESET_SEQ_NUM_FLAG, "Y" * attach.reset)]))
+        if self._stored:
+            self._stored.may_reset = attach.reset or self._application.reset_ms is not None
         if 0 < self._next_expected < attached.number:  # such a client sends no ResendRequest
             self._outbox.resend(self._next_expected, attached.number)
         elif self._stored:

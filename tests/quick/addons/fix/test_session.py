@@ -94,6 +94,26 @@ def test_a_reset_repeats_a_backlog_that_was_never_asked_for(venue: Venue) -> Non
     assert log_on(venue, 1, RESET).take(11) == ["A 1", "8 2 11=a", "8 3 11=b", "8 4 11=c", "4 5"]
 
 
+def test_a_logout_does_not_confirm_a_backlog_that_was_never_written(venue: Venue) -> None:
+    log_on_with_a_backlog(venue).send("5")
+    assert log_on(venue, 1, RESET).take(11) == ["A 1", "8 2 11=a", "8 3 11=b", "8 4 11=c", "4 5"]
+
+
+def test_a_client_that_resets_at_each_logon_gets_the_reports_that_it_has_not_acknowledged(venue: Venue) -> None:
+    client = log_on(venue, 1, RESET)
+    client.send(order("acknowledged"))
+    venue.wait(6)
+    assert client.take(112)[-1] == "1 3 112=SYNC-2"
+    client.send("0|112=SYNC-2")
+    place_elsewhere(venue, "in-flight")
+    client.settle()
+    client.close()
+    client = log_on(venue, 1, RESET)
+    assert client.take(97, 11) == ["A 1", "8 2 97=Y 11=in-flight"]
+    client.send("5")
+    assert log_on(venue, 1, RESET).take() == ["A 1"]
+
+
 def test_a_report_that_the_socket_has_not_taken_does_not_count_as_sent(venue: Venue) -> None:
     client = log_on(venue)
     client.send(order("taken"))

@@ -30,9 +30,10 @@ class FixClient:
         self._world = world
         self._random = self.runtime.random
         self._trades = trades
-        self._resets = self._random.choice((0.0, 0.0, 0.3))  # the chance after a broken connection
+        self._resets = self._random.choice((0.0, 0.0, 0.3, 1.0))  # the chance after a broken connection
         self._interval = self._random.choice((1, 1, 3))  # of heartbeats, in seconds
         self._must_reset = False
+        self._has_continued = False  # with a Logon without a reset, since the last reset that was answered
         self._has_logged_out = self._is_logging_out = False
         self._next_in = self._next_out = 1
         self._sent: dict[int, tuple[str, int]] = {}  # application messages, with their times
@@ -98,12 +99,13 @@ class FixClient:
         self.connection, self._decoder = Connection(gateway, self), Decoder()
         self._connections.append(self.connection)
         self._heard_at, self._has_logged_out = self.runtime.monotonic(), False
+        self._has_continued |= not self._must_reset
         self._send(f"A|98=0|108={self._interval}" + "|141=Y" * self._must_reset)
 
     def _reset(self) -> None:
-        """After a Logout, nothing is in flight, so a reset must lose nothing."""
+        """A reset must lose nothing after a Logout, or after a connection that began with a reset."""
         self._world.count("resets after a Logout" if self._has_logged_out else "resets", self.mailbox.name)
-        if not self._has_logged_out:
+        if self._has_continued and not self._has_logged_out:
             self.stream.append(EXCUSE)
         self._must_reset, self._sent = True, {}
         self._next_in = self._next_out = 1
@@ -139,6 +141,7 @@ class FixClient:
                 self._lose_numbers(f"it expects {self._next_in}, and receives {message.text!r}")
             return
         if message.type == "A":
+            self._has_continued &= not self._must_reset
             self.is_logged_on, self._must_reset = True, False
         elif message.type == "2":
             self._resend(int(message[7]))
