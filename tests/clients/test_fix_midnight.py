@@ -18,6 +18,7 @@ from support.clients.fix_venue import FixVenue, Message, Session, fix_venue, rep
 
 ORDER = f"55={PAIR} 54=1 60=20260101-00:00:00 40=2 1=fund"
 DAY_SECONDS = 14  # enough for the Logon, and for the first acknowledgement 5 s later
+OLD_NUMBERS = 500  # the old day uses at least these, and the new day far fewer before its first Logon
 DEAF_SECONDS = 2  # before midnight; the engine would give up its connection after 4.8
 
 until = partial(waiting.until, seconds=SECONDS, every=0.02)
@@ -48,6 +49,8 @@ async def test_no_report_is_lost_or_booked_twice_across_midnight(tmp_path: Path)
         await venue.admin.place("ask", PAIR, "1000", "3001", trader="bob")
         for session in venue.sessions:
             await session.expect("35=A")
+        for _ in range(OLD_NUMBERS):
+            venue.orders.send("0", "")
         await venue.orders.ask("D", f"11=stands {ORDER} 59=1 38=100 44=2999", "11=stands")
         async with asyncio.TaskGroup() as tasks:
             ended = asyncio.Event()
@@ -83,14 +86,10 @@ async def trade(venue: FixVenue, ended: asyncio.Event) -> None:
 
 
 async def lose_the_last_reports_and_the_answer_to_the_reset(venue: FixVenue) -> None:
-    async def next_in() -> int:
-        return next(each.next_in for each in await venue.admin.mailboxes() if each.name == "ORDERS")
-
     async def is_reset() -> bool:
-        return await next_in() < old_number
+        return any(each.name == "ORDERS" and each.next_in < OLD_NUMBERS for each in await venue.admin.mailboxes())
 
     await asyncio.sleep(venue.midnight - DEAF_SECONDS - time())
-    old_number = await next_in()
     for gateway in venue.gateways:
         gateway.loses_answers = True
     await until(is_reset, "the reset")

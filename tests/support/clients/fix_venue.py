@@ -34,7 +34,7 @@ from orderbook.server.local_group import LocalGroup, last_lines
 from orderbook.server.local_tls import CERTIFICATE_FILE, KEY_FILE
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from support.clients.exchange import HERE, PAIR, SECONDS, command_of
-from support.network.relay import Gate, Relay
+from support.network.relay import Dropped, Gate, Relay
 from support.process.processes import ENVIRONMENT, end_group, raise_it
 from support.waiting import until
 
@@ -45,6 +45,7 @@ ENGINES = {  # the name of each in quickfix.cfg, and its pipe
 }
 KINDS = {"ORDERS": "orders", "DROPCOPY": "drop_copy", "MARKETDATA": "market_data"}
 PASSWORD = "password-of-the-tests"
+_TLS_HANDSHAKE = b"\x16"  # the type of a record
 
 Message = dict[int, str]  # of a repeated tag, the last value
 
@@ -124,7 +125,11 @@ def _parsed(fields: list[str]) -> Message:
 
 
 class Gateway(Relay):
-    """A gateway process. Order entry reaches it through this relay, which can drop the bytes to the client."""
+    """A gateway process. Order entry reaches it through this relay, which can drop the bytes to the client.
+
+    With ``loses_answers``, the TLS handshake and the end of a connection still pass. Without them, QuickFIX for C++
+    would send no Logon, and would wait forever when it disconnects.
+    """
 
     def __init__(self, group: LocalGroup, name: str, options: list[str]) -> None:
         self.direct_port, self._probe_port = group.reserve_port(), group.reserve_port()
@@ -163,14 +168,21 @@ class Gateway(Relay):
 
     def route(self, client_port: int) -> tuple[int, Gate, Gate]:
         self.connected_at = monotonic()
+        is_established = has_lost = False
+
+        async def there(data: bytes) -> None:
+            nonlocal is_established
+            is_established |= not data.startswith(_TLS_HANDSHAKE)
 
         async def back(data: bytes) -> None:
-            if self.loses_answers:
-                await asyncio.Event().wait()
-            elif data:
+            nonlocal has_lost
+            has_lost |= self.loses_answers and is_established
+            if data and has_lost:
+                raise Dropped
+            if data:
                 self.answered_at = monotonic()
 
-        return *super().route(client_port)[:2], back
+        return self.direct_port, there, back
 
 
 class FixVenue:

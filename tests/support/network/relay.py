@@ -10,6 +10,10 @@ from typing import Self
 Gate = Callable[[bytes], Awaitable[None]]  # returns when the data may pass; b"" is the end of the connection
 
 
+class Dropped(Exception):
+    """A gate raises this to discard its data. The end of the connection is still forwarded."""
+
+
 class Relay:
     """Forwards from ``port`` to the port ``target``. Use ``start`` and ``close``, or ``async with``."""
 
@@ -94,8 +98,9 @@ class Relay:
 async def _copy(source: asyncio.StreamReader, sink: asyncio.StreamWriter, gate: Gate) -> None:
     with suppress(OSError):  # a broken connection is forwarded as its end
         while data := await source.read(1 << 16):
-            await gate(data)
-            sink.write(data)
-            await sink.drain()
+            with suppress(Dropped):
+                await gate(data)
+                sink.write(data)
+                await sink.drain()
     await gate(b"")
     sink.transport.abort()
