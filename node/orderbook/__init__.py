@@ -17,7 +17,7 @@ __all__ = [
     "Balance", "Book", "Candle", "CommandResult", "Fill", "Level", "OrderState", "Pair", "Trade", "Transfer",
     "Withdrawal", "Page", "PairSteps", "Trader", "ProfitAndLoss", "AuditRecord",
     "GroupError", "RequestRejected", "CommandRejected", "ApiRejected", "NotAuthorized", "Unavailable", "OutcomeUnknown",
-    "Unreachable", "Gap", "Reset", "SubscriptionRejected", "MailboxLost",
+    "Unreachable", "Gap", "Reset", "SubscriptionRejected",
 ]  # fmt: skip
 
 if TYPE_CHECKING:
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
         ApiRejected,
         CommandRejected,
         GroupError,
-        MailboxLost,
         NotAuthorized,
         OutcomeUnknown,
         RequestRejected,

@@ -82,7 +82,7 @@ class Load:
         self._random = Random(1)
 
     async def warm_up(self) -> None:
-        """Send a few commands of each trader, which don't count. They make a gateway connect to the nodes."""
+        """Send a few commands of each trader, which don't count. They open the traders' sessions."""
         tally = Tally()
         for trader in self._venue.traders * WARM_UP_COMMANDS:
             trader.send(tally, perf_counter())

@@ -387,10 +387,6 @@ class AsyncClient(AsyncTrading):
         """
         return self._remote.open_feed(kind, pair, start, **options)
 
-    def open_order_stream(self) -> bool:
-        """Connect the stream for commands without a key in the background. Return whether it is connected now."""
-        return self._remote.batches().is_connected
-
     def open_session(self, **options: Any) -> SessionClient:
         """Return a session on a separate connection, for encoded batches. ``options`` are those of ``SessionClient``.
 

@@ -13,8 +13,8 @@ Rules:
    ``Unavailable("overloaded")``.
 5. If a node is overloaded, the client waits for all outstanding replies. Then it starts again with a window of one
    batch, which grows by one with each answer. Repeating the whole window would add to the overload.
-6. A caller can remove commands from a batch until it is sent for the first time, see ``submit``. Such a batch stays in
-   the queue while ``can_send`` returns False, or while an earlier batch is being retried.
+6. A caller can remove commands from a batch while it was certainly not executed, see ``submit``. Such a batch stays in
+   the queue while ``can_send`` returns False. It is not sent for the first time while an earlier one is being retried.
 
 A session can also be continued by another process, see ``resume``.
 """
@@ -87,7 +87,7 @@ class _Batch(Struct):
     body: bytes
     done: Answered
     context: Context | None
-    finalize: Finalize | None  # None once it was called
+    finalize: Finalize | None
     first: int = 0
     attempt: int = 0  # the last one in this session; 0 before the first
     outstanding: int = 0  # attempts without an answer
@@ -121,6 +121,7 @@ class SessionClient:
         self.session = 0  # its id, or 0 if none is open
         self.timeout_ms = timeout_ms  # as the group has granted it
         self.retries = 0  # batches that were sent more than once, for statistics
+        self.is_over_budget = False  # this was the reason for the last retry, and no answer has arrived since then
         self._runtime = runtime
         self._transport = transport
         self._can_send = can_send
@@ -165,8 +166,9 @@ class SessionClient:
     ) -> None:
         """Execute a batch exactly once. ``done`` is called with its answer, or with the error.
 
-        ``finalize`` is called just before the batch gets its numbers and is sent for the first time. It returns the
-        number and the body of the commands that are still wanted. If none is, the batch fails with Unavailable.
+        ``finalize`` is called just before the batch is sent for the first time, and before a retry if neither this
+        batch nor a later one can have been executed. It returns the number and the body of the commands that are still
+        wanted. If none is, the batch fails with Unavailable.
 
         Raises ValueError if a log entry can't contain the batch.
         """
@@ -254,10 +256,10 @@ class SessionClient:
         while self._queue and len(self._flight) < self._window and not self._is_blocked():
             batch = self._queue[0]
             if batch.finalize is not None:
-                if not self._can_send() or (self._flight and self._flight[0].has_failed):
+                if not self._can_send() or (self._flight and self._flight[0].has_failed and not batch.has_failed):
                     return
                 self._waiting_bytes -= len(batch.body)
-                (batch.commands, batch.body), batch.finalize = batch.finalize(), None
+                batch.commands, batch.body = batch.finalize()
                 self._waiting_bytes += len(batch.body)
             self._queue.popleft()
             if not batch.commands:
@@ -282,7 +284,7 @@ class SessionClient:
                     self._end(batch, None, error)
                 return
             if answer is None:
-                self._retry_later()
+                self._retry_after(error)
                 return
             self.session, self.timeout_ms = answer
             self._next_number = 1
@@ -332,9 +334,7 @@ class SessionClient:
         batch.has_failed = True
         batch.lost_answer = batch.lost_answer or isinstance(error, OutcomeUnknown)
         if attempt == batch.attempt and self._lost is None:
-            if isinstance(error, Unavailable) and error.reason == "overloaded":
-                self._is_overloaded = True
-            self._retry_later()
+            self._retry_after(error)
 
     def _finish(self, batch: _Batch, answer: Any, error: GroupError | None) -> None:
         self._restart_timeout()
@@ -389,6 +389,13 @@ class SessionClient:
 
     # --- retries ------------------------------------------------------------------------------------------------------
 
+    def _retry_after(self, error: GroupError | None) -> None:
+        if not isinstance(error, RequestRejected):  # a gap only follows from the failure of an earlier batch
+            reason = error.reason if isinstance(error, Unavailable) else ""
+            self.is_over_budget = reason == "over_budget"
+            self._is_overloaded |= reason == "overloaded"
+        self._retry_later()
+
     def _retry_later(self) -> None:
         if self._retry is None:
             self._retry = self._runtime.call_later(self._backoff.next(), self._retry_now)
@@ -400,9 +407,8 @@ class SessionClient:
         else:
             self._resend()
 
-    def _narrow_window(self) -> None:
+    def _take_back(self) -> None:
         """Return the newest batches to the queue, as far as they were certainly not executed."""
-        self._is_overloaded, self._window = False, 1
         flight = self._flight
         while flight and not (flight[-1].answered or flight[-1].may_be_executed):
             self._next_number = flight[-1].first
@@ -414,7 +420,8 @@ class SessionClient:
         attempt = self._attempt
         if self.session and self._lost is None:
             if self._is_overloaded:
-                self._narrow_window()
+                self._is_overloaded, self._window = False, 1
+            self._take_back()
             for batch in list(self._flight):
                 if not batch.answered and attempt == self._attempt and not self._is_blocked():
                     self._send(batch)
@@ -423,6 +430,7 @@ class SessionClient:
     def _restart_timeout(self) -> None:
         """The group has answered, so the timeout of the session starts again."""
         self._backoff.reset()
+        self.is_over_budget = False
         self._answered_at = self._runtime.monotonic()
 
     def _schedule_keep_alive(self) -> None:

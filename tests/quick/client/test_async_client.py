@@ -145,7 +145,7 @@ async def test_cancel_on_disconnect_applies_when_a_connection_breaks(tmp_path):
 async def test_an_order_that_outlasts_the_timeout_fails_and_is_never_sent_later(tmp_path):
     async with Nodes(tmp_path) as nodes:
         client = nodes.client("ada", timeout=0.5, attempt_timeout=0.5)
-        client.open_order_stream()
+        client._remote.batches()  # connects
         await client.pairs()
         await client.place("ask", PAIR, 1, 300)
         await nodes.stop("ada")

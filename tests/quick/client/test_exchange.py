@@ -40,7 +40,7 @@ def public(kind: type) -> set[str]:
 
 def test_all_clients_have_the_same_methods() -> None:
     assert public(Trading) == public(AsyncTrading) | {"close"}
-    only_async = {"open_feed", "open_order_stream", "open_session"}
+    only_async = {"open_feed", "open_session"}
     assert public(Client) == public(AsyncClient) - only_async
 
 

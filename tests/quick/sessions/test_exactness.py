@@ -1,6 +1,7 @@
 """A client and the replicated state, with a transport that loses, delays and reorders requests and answers."""
 
-from itertools import accumulate
+from itertools import accumulate, count
+from math import inf
 from typing import Any, NamedTuple
 
 import msgpack
@@ -121,15 +122,18 @@ class World:
     pauses=st.lists(st.sampled_from([0.0, 0.0, 0.0, 0.004, 0.03, 0.5, 3.0]), min_size=2, max_size=25),
     ends=st.lists(st.sampled_from([0.001, 0.004, 0.01, 0.03, 0.1, 0.4, 1.0]), max_size=6),
     window=st.sampled_from([1, 2, 4, 64]),
+    calls=st.sampled_from([1, 2, inf]),
 )
-@example(fates=[PROMPT, Fate(0.0, 1.5)], pauses=[0.5, 0.0], ends=[0.1], window=4)  # answered after the session ends
-def test_every_batch_is_executed_at_most_once_and_has_one_correct_answer(fates, pauses, ends, window):
+@example(fates=[PROMPT, Fate(0.0, 1.5)], pauses=[0.5, 0.0], ends=[0.1], window=4, calls=inf)  # answered after the end
+def test_every_batch_is_executed_at_most_once_and_has_one_correct_answer(fates, pauses, ends, window, calls):
+    """The caller withdraws each batch with an odd number after ``calls`` calls of ``finalize``."""
     world = World(fates)
     for moment in accumulate(ends):
         world.runtime.call_later(moment, world.end_sessions)
     client = SessionClient(world.runtime, world, timeout_ms=TIMEOUT_MS, window=window)
     answers: dict[int, list[tuple[Any, Any]]] = {}
     unsure_when_answered: dict[int, bool] = {}
+    withdrawn: set[int] = set()
     bodies = {number: msgpack.packb([["add", number], ["add", 1_000]]) for number in range(1, len(pauses) + 1)}
 
     def submit(number):
@@ -138,7 +142,14 @@ def test_every_batch_is_executed_at_most_once_and_has_one_correct_answer(fates, 
             sendings = world.sendings.get(bodies[number], [])
             unsure_when_answered[number] = any(sending["answer"] != "sure" for sending in sendings)
 
-        client.submit(2, bodies[number], done)
+        def finalize():
+            if number % 2 and next(finalized) > calls:
+                withdrawn.add(number)
+                return 0, b""
+            return 2, bodies[number]
+
+        finalized = count(1)
+        client.submit(2, bodies[number], done, finalize=finalize)
 
     for number, pause in enumerate(pauses, start=1):
         submit(number)
@@ -151,7 +162,9 @@ def test_every_batch_is_executed_at_most_once_and_has_one_correct_answer(fates, 
     assert ran == sorted(set(ran)), "run twice, or out of order"
     for number in bodies:
         ((answer, error),) = answers[number]
-        if error is None:
+        if number in withdrawn:
+            assert isinstance(error, Unavailable) and number not in ran
+        elif error is None:
             assert (answer.result.log_index, number) in runs
             assert [event[0] for event in answer.answer] == ["added", "added"]
         else:
@@ -162,6 +175,7 @@ def test_every_batch_is_executed_at_most_once_and_has_one_correct_answer(fates, 
         assert world.machine.closed, "outcome unknown, although no session ended"
     sessions = {sending["session"] for sendings in world.sendings.values() for sending in sendings}
     event(f"{min(len(sessions), 4)} sessions")
+    event(f"{min(len(withdrawn), 3)} withdrawn")
     event(f"{min(len(uncertain), 3)} uncertain")
 
 

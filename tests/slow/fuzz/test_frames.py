@@ -162,6 +162,8 @@ DECODERS = {
             order_frames.pack(RequestKind.KEEP_ALIVE, 3, 3, 1),
             order_frames.pack(RequestKind.CLOSE, 4, 3),
             order_frames.pack(RequestKind.READ, 5, "alice", "DESK", 9, 1),
+            order_frames.pack(RequestKind.FOR_TRADER, 0, "alice", 1234, [RequestKind.BATCH, 6, 3, 1, 1, 0, b"body"]),
+            order_frames.pack(RequestKind.SEVERAL, 0, [[RequestKind.KEEP_ALL_ALIVE, 7, [[3, 1, 1234]]]]),
         ],
     ),
     "replies": Decoder(

@@ -21,7 +21,6 @@ import aiohttp
 import pytest
 import pytest_asyncio
 
-from orderbook import AsyncClient
 from orderbook.addons.binance.endpoints import ENDPOINTS
 from orderbook.addons.binance.venue import Venue
 from orderbook.addons.gateway import process
@@ -208,14 +207,14 @@ async def test_a_cancel_replace_that_keeps_its_id_never_trades_twice(spot: Spot,
 async def test_a_fill_during_a_repeated_cancel_replace_prevents_both_steps(
     spot: Spot, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    execute, fills = AsyncClient.execute, [1, 1]
+    execute, fills = GatewayStream.execute, [1, 1]
 
-    async def fill_first(client: AsyncClient, command: Any, key: str | None = None) -> Any:
+    async def fill_first(stream: GatewayStream, trader: str, command: Any, *times: float) -> Any:
         if isinstance(command, CancelOrder):
             await spot.bob.limit("SELL", fills.pop(), 100)
-        return await execute(client, command, key=key)
+        return await execute(stream, trader, command, *times)
 
-    monkeypatch.setattr(AsyncClient, "execute", fill_first)
+    monkeypatch.setattr(GatewayStream, "execute", fill_first)
     for name, quantity in (("filled", 1), ("partly", 2)):
         await spot.alice.limit("BUY", quantity, 100, newClientOrderId=name)
         terms = {"cancelOrigClientOrderId": name, "newClientOrderId": name, "cancelReplaceMode": "ALLOW_FAILURE"}
@@ -269,17 +268,17 @@ async def test_a_trader_needs_no_http_and_cancels_only_in_the_named_symbol(
         paths.extend([path] if path.startswith(("/v1/orders", "/v1/commands")) else [])
         return await call(connection, method, path, **options)
 
-    async def place_on_stream() -> Any:
+    async def place_order() -> Any:
         return await spot.alice.limit("BUY", "0.1", 1, newClientOrderId=os.urandom(8).hex())
 
     monkeypatch.setattr(HttpConnection, "call", record)
     gateway = await spot.another_gateway(request_weight=10**9, orders=10**9)
     spot.alice = spot.client("alice", gateway)
     for name, field in (("orderId", "orderId"), ("origClientOrderId", "clientOrderId")):
-        order = await place_on_stream()
+        order = await place_order()
         check(await spot.alice("DELETE order", **{name: order[field]}), status="CANCELED", orderId=order["orderId"])
         assert paths == []
-    order = await place_on_stream()
+    order = await place_order()
     await spot.admin.define_pair({"pair": f"{spot.base}/EUR", "tick": "0.01", "lot": "0.1"})
     in_euros = SpotClient(spot.http, gateway.server.url, f"{spot.base}EUR", key_of("alice"))
     while (answer := await in_euros("DELETE order", orderId=order["orderId"]))["code"] == -1121:  # noqa: ASYNC110

@@ -13,6 +13,7 @@ class Node:
         self.connections = 0
         self.requests = 0
         self.reply = reply
+        self.socket = self.transport = None  # of the last connection
         application = web.Application()
         application.router.add_get("/v1/streams/orders", self._serve)
         self.server = TestServer(application)
@@ -21,6 +22,7 @@ class Node:
         socket = web.WebSocketResponse(protocols=(SUBPROTOCOL,))
         await socket.prepare(request)
         self.connections += 1
+        self.socket, self.transport = socket, request.transport
         async for message in socket:
             self.requests += 1
             reply = self.reply(unpack_request(message.data).request)

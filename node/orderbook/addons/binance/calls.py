@@ -5,7 +5,6 @@ from __future__ import annotations
 from math import inf
 from typing import Any, NamedTuple
 
-from orderbook.addons.binance.key_checks import window_has_passed
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.rate_limits import RateLimit
@@ -15,7 +14,7 @@ from orderbook.addons.gateway.keys import ApiKey
 from orderbook.book import Command, CommandResult
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Document
-from orderbook.client.errors import CommandRejected, Unavailable
+from orderbook.client.errors import CommandRejected
 
 
 class Call(NamedTuple):
@@ -47,14 +46,7 @@ class Call(NamedTuple):
         """Execute a command. Raises CommandRejected, with a result in ticks and lots."""
         self.parameters.reject_unread()
         venue = self.venue
-        try:
-            result: CommandResult[Any] = await venue.stream.execute(
-                self.key.trader, command, venue.timeout, self.send_by
-            )
-        except Unavailable as error:
-            if error.reason == "deadline":
-                raise window_has_passed() from error
-            raise
+        result: CommandResult[Any] = await venue.stream.execute(self.key.trader, command, venue.timeout, self.send_by)
         if result.rejected:
             raise CommandRejected(result)
         return result

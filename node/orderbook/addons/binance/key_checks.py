@@ -51,8 +51,3 @@ def check_timestamp(parameters: Parameters, now_ms: int) -> float:
             Code.INVALID_TIMESTAMP, f"{_TOO_LATE} (it is {age} ms old, and recvWindow is {float(window):g})"
         )
     return float(window - age) / 1000
-
-
-def window_has_passed() -> SpotError:
-    """Return the error for a request that arrived in time, and then waited at the gateway."""
-    return SpotError(Code.INVALID_TIMESTAMP, f"{_TOO_LATE} (it has passed before the command could be sent)")

@@ -32,7 +32,7 @@ from raftgroup.lowlevel.network import ConnectionSlots, Listener, connection_cap
 from raftgroup.runtime import Runtime
 
 COMP_ID = "ORDERBOOK"
-SESSIONS = 1024  # as many as a group has mailboxes; each can need another connection to a node
+SESSIONS = 1024  # as many as a group has mailboxes; each can need a connection to a node for its queries
 TICK_SECONDS = 0.2
 CHECK_SECONDS = 1.0
 LOGGED_REFUSALS = 20  # between two reloads of the keys; further ones are only counted

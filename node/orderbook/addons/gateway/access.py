@@ -115,13 +115,19 @@ class Access:
         return self.runtime.random.sample(self._nodes, len(self._nodes))
 
     async def check_key(self) -> None:
-        """Raise UnsuitableGroup unless each node that answers has exactly the needed limits for the signing key."""
-        if self._issuer is None:
-            return
-        needed = tokens.GATEWAY_LIMITS
-        for node, status in (await self.client(STREAM_OBSERVER).statuses()).items():
-            key = None if isinstance(status, GroupError) else status.token_key
-            if key is not None and (tuple(key.roles), key.max_ttl) != needed:
+        """Raise UnsuitableGroup unless each node that answers has exactly the needed limits for the signing key.
+
+        Also raise it if no such node would give the gateway its role, because it could then execute no command.
+        """
+        answers = await self.client(STREAM_OBSERVER).statuses()
+        statuses = {node: status for node, status in answers.items() if not isinstance(status, GroupError)}
+        modes, needed = {status.auth for status in statuses.values()}, tokens.GATEWAY_LIMITS
+        if self._issuer is None and modes == {"tokens"}:
+            raise UnsuitableGroup("the group requires tokens; give the gateway a key with --signing-key")
+        if self._issuer is not None and modes == {"none"}:
+            raise UnsuitableGroup("the group has no authentication; start the gateway without --signing-key")
+        for node, status in statuses.items():
+            if (key := status.token_key) is not None and (tuple(key.roles), key.max_ttl) != needed:
                 options = " ".join(f"--role {role}" for role in needed.roles)
                 raise UnsuitableGroup(
                     f"{node} accepts the signing key for {', '.join(key.roles)} and tokens of up to {key.max_ttl} s; "

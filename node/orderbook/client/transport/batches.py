@@ -5,8 +5,8 @@ Up to 64 batches are in flight. The session repeats a batch, at any node, until 
 A call is *abandoned* if it was cancelled or has passed its deadline. What happens to its commands depends on whether
 their batch was sent, which means that it was handed to an open connection:
 
-- If it was not sent, they are removed from it.
-- If it was sent, it is repeated unchanged. ``wait_for_abandoned`` waits for its answer.
+- If it was not sent, or the nodes have certainly not executed it, they are removed from it.
+- Otherwise it is repeated unchanged. ``wait_for_abandoned`` waits for its answer.
 
 If no answer arrives for ``timeout`` seconds, the session is given up, so that no order is sent long after its caller
 has moved on. A node may still hold a batch of that session. So the client asks the group to close the session, and
@@ -140,10 +140,6 @@ class Batches:
         return not self._next.rows and not self._pending
 
     @property
-    def is_connected(self) -> bool:
-        return self._stream.is_connected
-
-    @property
     def node_version(self) -> str:
         return self._stream.node_version
 
@@ -153,7 +149,7 @@ class Batches:
         """Send commands after all earlier ones. They share a batch if they fit one.
 
         The future fails at the monotonic time ``deadline``. Without one, it waits as long as the group answers batches.
-        If the commands were not sent by the time ``send_by``, they never are, and it fails with Unavailable(deadline).
+        After the time ``send_by``, the commands are removed like abandoned ones. It fails with Unavailable(deadline).
 
         Raises OverflowError, TypeError or ValueError if a command can't be encoded. Then none of them is sent.
         """
@@ -239,17 +235,17 @@ class Batches:
         self._check_at(min(deadline, self._progress_at + self._timeout))
 
         def finalize() -> tuple[int, bytes]:
+            nonlocal body
             if deadline <= (now := self._runtime.monotonic()):
                 self._fail_late_calls()
             batch.is_sent = True
-            unwanted = [call for call, _ in batch.slots if call.future.done() or call.send_by < now]
-            if not unwanted:
-                return len(batch.rows), body
-            for call in unwanted:
-                if not call.future.done():
-                    call.future.set_exception(Unavailable("deadline"))
-            batch.keep(lambda call: not call.future.done())
-            return len(batch.rows), batch.body()
+            if unwanted := [call for call, _ in batch.slots if call.future.done() or call.send_by < now]:
+                for call in unwanted:
+                    if not call.future.done():
+                        call.future.set_exception(Unavailable("deadline"))
+                batch.keep(lambda call: not call.future.done())
+                body = batch.body()
+            return len(batch.rows), body
 
         context = batch.span.context if batch.span is not None else None
         self._session.submit(len(batch.rows), body, partial(self._on_end, batch), context, finalize)
@@ -318,7 +314,8 @@ class Batches:
         self._is_giving_up = True
         self._end_session(must_confirm=any(batch.is_sent for batch in self._pending))
         self._is_giving_up = False
-        self._session = self._new_session()
+        earlier, self._session = self._session, self._new_session()
+        self._session.is_over_budget = earlier.is_over_budget
         self._progress_at = self._runtime.monotonic()
         error = self._cause()
         for batch in list(self._pending):
@@ -337,7 +334,8 @@ class Batches:
 
     def _cause(self) -> Unreachable:
         stream = self._stream
-        return Unreachable(stream.problems or {stream.address or stream.addresses[0]: "no answer"}, stream.reason)
+        reason = "over_budget" if self._session.is_over_budget else stream.reason
+        return Unreachable(stream.problems or {stream.address or stream.addresses[0]: "no answer"}, reason)
 
     # --- the end of a session -----------------------------------------------------------------------------------------
 

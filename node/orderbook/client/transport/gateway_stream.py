@@ -31,6 +31,7 @@ from raftgroup.tracing import Context
 TIMEOUT_MS = 5000  # after the death of a gateway, its sessions and their mailboxes are in use for so long
 KEEP_ALIVE_SECONDS = 1.0
 PING_SECONDS = 1.0  # a node without power must be noticed within the timeout of the sessions
+FIRST_HANDSHAKE_SECONDS = 1.0  # and the next node can be without power too
 REPLY_SECONDS = 2.0  # for a keep-alive; then the stream leaves the node
 IDLE_SECONDS = 30.0  # after which ``execute`` closes the session of a trader
 
@@ -50,7 +51,7 @@ class GatewayStream(OrderStream):
     ) -> None:
         super().__init__(runtime, http, addresses, credentials)
         self.runtime = runtime
-        self.ping_seconds = PING_SECONDS
+        self.ping_seconds, self.first_handshake_seconds = PING_SECONDS, FIRST_HANDSHAKE_SECONDS
         self.on_connected = self.on_refused = self._on_connection
         self.sessions: dict[TraderSession, None] = {}  # the open ones
         self._of_execute: dict[str, TraderSession] = {}  # by trader
@@ -61,7 +62,8 @@ class GatewayStream(OrderStream):
     async def execute(self, trader: str, command: Command, timeout: float, send_by: float = inf) -> CommandResult[int]:
         """Execute a command of a trader once, even if nodes fail. Raises GroupError after ``timeout`` seconds.
 
-        If the command was not sent by the monotonic time ``send_by``, it never is: raises Unavailable(deadline).
+        After the monotonic time ``send_by``, the command is sent only if it may have been executed already. Otherwise
+        this raises Unavailable(deadline).
         """
         session = self._of_execute.get(trader)
         if session is None:

@@ -2,7 +2,8 @@
 
 It doesn't repeat commands; ``SessionClient`` does. If the connection breaks, all requests without a reply fail with
 OutcomeUnknown, and the stream connects to the next node. It also leaves a node that doesn't reply in time, or that has
-only replied with Unavailable for a second.
+only replied with Unavailable for a second. When its token expires, it connects to the same node again, because the next
+one may be down.
 
 If the stream can't read a reply, a retry would get the same one. So the retries of all waiting requests fail with
 ApiRejected. The session turns that error into OutcomeUnknown for the commands that it had already sent.
@@ -14,8 +15,8 @@ import asyncio
 import logging
 import re
 from collections import deque
-from collections.abc import Callable, Sequence
-from itertools import cycle
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager, suppress
 
 import aiohttp
 
@@ -61,6 +62,8 @@ from raftgroup.tracing import Context
 UNAVAILABLE_SECONDS = 1.0  # leave a node that has only replied with Unavailable for so long
 REPLY_TIMEOUT_SECONDS = 15.0
 CHECK_SECONDS = 0.5
+CLOSING_SECONDS = 0.25  # for the node's answer to the closing frame; aiohttp would wait 10 s for a silent node
+FIRST_ATTEMPTS = 5  # to connect; they have the timeout ``first_handshake_seconds``
 GROUP_REASONS = ("overloaded", "over_budget", "transferring")  # of Unavailable; other nodes would reply the same
 
 # These run for each batch. A lookup in an enum takes longer than one in the module.
@@ -94,9 +97,10 @@ class OrderStream:
         self.on_refused: Callable[[], None] = lambda: None
         self.refusal: ApiRejected | None = None
         self.problems: dict[str, str] = {}  # the last one of each node, since the last answer
-        self.reason = ""  # of the last Unavailable
+        self.reason = ""  # of the last Unavailable that can concern all sessions
         self.reply_seconds = REPLY_TIMEOUT_SECONDS
         self.ping_seconds = 5.0
+        self.first_handshake_seconds = HANDSHAKE_SECONDS  # later attempts have the full time, for a slow network
         self._runtime = runtime
         self._http = http
         self._credentials = credentials
@@ -168,18 +172,11 @@ class OrderStream:
 
     async def _run(self) -> None:
         backoff = Backoff(self._runtime.random)
-        for address in cycle(self.addresses):
+        addresses = deque(self.addresses)
+        while True:
+            address, close_reason = addresses[0], None
             try:
-                async with asyncio.timeout(HANDSHAKE_SECONDS):
-                    socket = await self._http.ws_connect(
-                        f"{address}/v1/streams/orders",
-                        protocols=(SUBPROTOCOL,),
-                        **self._credentials.request_options(),
-                        max_msg_size=64 << 20,
-                        heartbeat=self.ping_seconds,
-                        compress=0,
-                    )
-                async with socket:
+                async with self._connection_to(address) as socket:
                     if problem := subprotocol_problem(socket):
                         self.problems[address], self._refused_by_node = problem, _incompatible(problem)
                     else:
@@ -187,7 +184,7 @@ class OrderStream:
                         self.address, self.node_version = address, node_version_of(socket)
                         self._failed_attempts = 0
                         self.refusal = self._refused_by_node = None
-                        await self._use(socket)
+                        close_reason = await self._use(socket)
             except aiohttp.WSServerHandshakeError as error:
                 self.problems[address] = f"the node rejects the order stream with status {error.status}"
                 if error.status in UNAUTHORIZED:
@@ -204,7 +201,28 @@ class OrderStream:
                 if self._refused_by_node is not None and self._failed_attempts >= len(self.addresses):
                     self.refusal, self._refused_by_node = self._refused_by_node, None
                     self.on_refused()
+            if close_reason != "token_expired":
+                addresses.rotate(-1)
             await asyncio.sleep(backoff.next())
+
+    @asynccontextmanager
+    async def _connection_to(self, address: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
+        is_first = self._failed_attempts <= FIRST_ATTEMPTS
+        async with asyncio.timeout(self.first_handshake_seconds if is_first else HANDSHAKE_SECONDS):
+            socket = await self._http.ws_connect(
+                f"{address}/v1/streams/orders",
+                protocols=(SUBPROTOCOL,),
+                **self._credentials.request_options(),
+                max_msg_size=64 << 20,
+                heartbeat=self.ping_seconds,
+                compress=0,
+            )
+        try:
+            yield socket
+        finally:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(CLOSING_SECONDS):
+                    await socket.close()
 
     def _on_unauthorized(self, error: aiohttp.WSServerHandshakeError) -> None:
         challenge = error.headers.get("WWW-Authenticate", "") if error.headers is not None else ""
@@ -220,8 +238,8 @@ class OrderStream:
             self._warning = message
             _logger.warning("%s", message)
 
-    async def _use(self, socket: aiohttp.ClientWebSocketResponse) -> None:
-        """Send requests and receive replies until the connection ends."""
+    async def _use(self, socket: aiohttp.ClientWebSocketResponse) -> str | None:
+        """Send requests and receive replies until the connection ends. Return the reason, if the node gives one."""
         self.connections += 1
         self._queue = deque()
         self._unavailable_since = None
@@ -230,19 +248,21 @@ class OrderStream:
         self.on_connected()
         try:
             while True:
-                kind, data, _ = await socket.receive()
+                kind, data, close_reason = await socket.receive()
                 if kind is _BINARY:
                     try:
                         replies = unpack_replies(data)
                     except ValueError as error:
-                        return self._on_unreadable(error)
+                        self._on_unreadable(error)
+                        return None
                     for reply in replies:
                         if not isinstance(reply, UnknownReply):
                             self._on_reply(reply)
                         elif reply.request in self._waiting or reply.request in self._reads:
-                            return self._on_unreadable(ValueError(f"unknown kind of reply: {reply.kind}"))
+                            self._on_unreadable(ValueError(f"unknown kind of reply: {reply.kind}"))
+                            return None
                 elif kind in CLOSED_TYPES:
-                    return None
+                    return close_reason
         finally:
             self._idle, self.is_connected = None, False
             for task in tasks:
@@ -307,7 +327,8 @@ class OrderStream:
         elif isinstance(reply, RejectedReply):
             done(None, self._rejection(reply))
         elif isinstance(reply, UnavailableReply):
-            self.problems[self.address], self.reason = f"not executed ({reply.reason})", reply.reason
+            self.problems[self.address] = f"not executed ({reply.reason})"
+            self.reason = "" if reply.reason == "over_budget" else reply.reason
             if reply.reason not in GROUP_REASONS and self._unavailable_since is None:
                 self._unavailable_since = self._runtime.monotonic()
             done(None, Unavailable(reply.reason if reply.reason in Unavailable.REASONS else "not_online"))

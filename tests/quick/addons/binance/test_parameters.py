@@ -127,9 +127,9 @@ async def test_a_replayed_order_has_the_same_client_order_id_in_every_spelling(a
     assert MAX_AHEAD_MS + MAX_WINDOW_MS + TIMEOUT_SECONDS * 1000 < RESERVED_MS
 
 
-async def test_an_order_whose_window_passes_before_it_is_sent_is_too_late(api: Api) -> None:
+async def test_an_order_whose_window_passes_before_it_is_sent_is_not_executed(api: Api) -> None:
     api.venue.stream.execute = execute = AsyncMock(side_effect=Unavailable("deadline"))
-    assert (await api("POST order", signed(f"{ORDER}&recvWindow=700", NOW - 200)))["code"] == -1021
+    assert (await api("POST order", signed(f"{ORDER}&recvWindow=700", NOW - 200)))["code"] == -1001
     assert execute.await_args.args[-1] == 0.5
 
 

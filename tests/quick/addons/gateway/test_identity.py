@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 import logging
 from pathlib import Path
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from orderbook.addons.binance.service import Gateway, Settings
-from orderbook.addons.gateway.access import credentials_of
+from orderbook.addons.gateway.access import Access, UnsuitableGroup, credentials_of
 from orderbook.addons.gateway.keys import key_id
 from orderbook.client.credentials import ANONYMOUS
 from orderbook.protocol.tokens import holder_of_unsigned
@@ -21,6 +21,20 @@ from support.gateway.spot_client import SECRET, key_entry, key_of
 def test_without_authentication_a_gateway_still_acts_as_the_trader() -> None:
     header = credentials_of("bob", ANONYMOUS, None).request_options()["headers"]["Authorization"]
     assert holder_of_unsigned(header.removeprefix("Bearer ")) == ("bob", Role.WRITER)
+
+
+@pytest.mark.parametrize(
+    ("issuer", "unsuitable", "advice"),
+    [(None, "tokens", "a key with --signing-key"), (Mock(), "none", "without --sig")],
+)
+async def test_a_gateway_that_no_node_would_give_its_role_ends(issuer: Mock, unsuitable: str, advice: str) -> None:
+    access = Access(Mock(), Mock(), ["http://node"], ANONYMOUS, issuer, 1.0)
+    statuses = {mode: Mock(auth=mode, token_key=None) for mode in ("none", "tokens")}
+    access.client = Mock(return_value=Mock(statuses=AsyncMock(return_value=statuses)))
+    await access.check_key()  # a rolling update changes the mode
+    statuses["none"].auth = statuses["tokens"].auth = unsuitable
+    with pytest.raises(UnsuitableGroup, match=advice):
+        await access.check_key()
 
 
 async def test_each_change_of_the_keys_is_logged_without_secrets(

@@ -92,6 +92,30 @@ async def test_a_sent_batch_is_repeated_unchanged_and_a_read_waits_for_it():
     await reading
 
 
+async def test_a_retry_omits_late_commands_that_were_certainly_not_executed():
+    scene = Scene()
+    late = scene.batches.submit([CancelOrder(1)], send_by=scene.runtime.now)
+    scene.submit(2)
+    scene.submit(3)
+    for _retry in range(2):
+        for batch in scene.sent()[0]:
+            batch.done(None, Unavailable("no_leader"))
+        scene.runtime.advance(0.1)
+    assert (scene.sent()[1], late.exception().reason) == ([(2, [2]), (3, [3])], "deadline")
+
+
+async def test_a_late_command_keeps_its_number_if_a_later_one_may_have_reached_the_log():
+    scene = Scene()
+    scene.batches.submit([CancelOrder(1)], send_by=scene.runtime.now)
+    scene.runtime.advance(0)
+    scene.submit(2)
+    first, second = scene.sent()[0]
+    first.done(None, Unavailable("no_leader"))
+    second.done(None, OutcomeUnknown("the connection broke"))
+    scene.runtime.advance(0.1)
+    assert scene.sent()[1] == [(2, [1]), (3, [2])]
+
+
 async def test_nothing_new_is_sent_while_the_group_has_no_leader():
     scene = Scene()
     scene.submit(1)

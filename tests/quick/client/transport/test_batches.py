@@ -32,7 +32,7 @@ def bid_of_size(size: int) -> Order:
 class SessionDouble:
     """Executes a batch in an order book when the test calls ``answer``."""
 
-    session = 0
+    session, is_over_budget = 0, False
 
     def __init__(self) -> None:
         self.market = Market()

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import socket
+import time
 from unittest.mock import Mock
 
 import pytest
 
 from orderbook import ApiRejected, AsyncClient, Unavailable
-from orderbook.book import Attach, CancelAll, Halt, Order, PlaceOrder, Revoke
+from orderbook.book import Append, Attach, CancelAll, Halt, Order, PlaceOrder, Revoke
+from orderbook.client.credentials import ClientCredentials
 from orderbook.client.errors import MailboxLost, RequestRejected
 from orderbook.client.transport import gateway_stream
 from orderbook.client.transport.gateway_stream import GatewayStream
@@ -84,7 +87,7 @@ async def test_a_trader_over_its_budget_or_its_rate_delays_no_other(tmp_path, mo
                 budgets, "take", lambda name, *more, **options: name != "alice" and take(name, *more, **options)
             )
             waiting = asyncio.create_task(place(stream, "alice"))
-            await until(lambda: stream.reason == "over_budget")
+            await until(lambda: stream._of_execute["alice"].batches.session.is_over_budget)
             results = [await place(stream, trader) for trader in ("carol", "carol", "bob", "bob")]
             assert [result.rejected and result.rejected.reason for result in results] == [
                 None,
@@ -155,3 +158,44 @@ async def test_a_revoked_gateway_executes_nothing_even_through_a_node_that_lags(
         await until(lambda: lags or stream.refusal)
         with pytest.raises(RequestRejected, match="revoked"):
             await place(stream, "bob")
+
+
+async def test_the_budget_of_one_trader_is_never_the_reason_for_the_error_of_another(tmp_path, monkeypatch):
+    async with Nodes(tmp_path) as nodes:
+        stream, replica = nodes.gateway("ada"), nodes.groups["ada"]._member.replica
+        await place(stream, "carol")
+        submit = replica.submit
+
+        def reject_alice_and_ignore_bob(principal, role, request, done, *more):
+            if principal == "alice":
+                done(None, Unavailable("over_budget"))
+            elif principal != "bob":
+                submit(principal, role, request, done, *more)
+
+        monkeypatch.setattr(replica, "submit", reject_alice_and_ignore_bob)
+        calls = [stream.execute(trader, bid(), 0.5) for trader in ("alice", "bob")]
+        errors = await asyncio.gather(*calls, return_exceptions=True)
+        assert [error.reason for error in errors] == ["over_budget", "not_online"]
+
+
+async def test_orders_and_mailboxes_outlast_the_tokens_of_the_gateway(tmp_path):
+    async with Nodes(tmp_path, MINTER) as nodes:
+        stream, placed = nodes.gateway(), 0
+        stream._credentials = ClientCredentials(lambda: MINTER.token("gateway", "@gateway", 61, time.time() - 60))
+        owner = Owner(stream)
+        [attached] = await owner.send([Attach("DESK", True, 1)])
+        while stream.connections < 3:
+            assert not (await place(stream, "bob")).rejected
+            placed += 1
+            await asyncio.sleep(0.02)
+        await owner.send([Append("DESK", 0, "the end")])
+        *reports, last = await owner.items(attached, 2, placed + 1)
+        assert (len({report.event.order_id for report in reports}), last.text) == (placed, "the end")
+
+
+async def test_a_node_that_ignores_the_handshake_is_skipped_before_the_sessions_expire(tmp_path, monkeypatch):
+    monkeypatch.setattr("orderbook.client.transport.order_stream.HANDSHAKE_SECONDS", 3600)
+    async with Nodes(tmp_path) as nodes:
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            nodes.urls["paused"] = f"http://127.0.0.1:{silent.getsockname()[1]}"
+            assert not (await place(nodes.gateway("paused", "ada"), "bob")).rejected

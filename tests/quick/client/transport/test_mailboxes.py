@@ -186,7 +186,7 @@ async def test_many_reads_get_one_small_page_and_a_stream_that_takes_no_bytes_ge
         with monkeypatch.context() as patch:
             patch.setattr(WebSocketConnection, "queued_bytes", 1 << 20)
             reading = asyncio.create_task(session.items(attached, 2, 200))
-            await until(lambda: session._stream.reason == "over_budget")
+            await until(lambda: "not executed (over_budget)" in session._stream.problems.values())
         assert [item.number for item in await reading] == [*range(2, 202)]
 
 

@@ -12,6 +12,7 @@ from orderbook.protocol.order_frames import ReplyKind, join_replies, pack
 from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import OutcomeUnknown, Unavailable
 from support.streams.scripted_node import Node, answers
+from support.waiting import until
 
 
 def is_unavailable(number):
@@ -118,3 +119,25 @@ def test_a_request_expires_15_seconds_after_the_first_check_that_follows_it():
         stream._expire(now)
     seen = [(stream._expire(now), ended[:]) for now in (14.9, 15, 15.9, 16)]
     assert seen == [(False, []), (True, [0]), (False, [0]), (True, [0, 1])]
+
+
+async def test_the_stream_does_not_wait_for_a_node_that_ignores_its_closing_frame(start, monkeypatch):
+    monkeypatch.setattr("aiohttp.client.DEFAULT_WS_CLIENT_TIMEOUT", aiohttp.ClientWSTimeout())
+    node, other = Node(is_unavailable), Node(answers)
+    stream = await start(node, other)
+    assert (await ask(stream)).reason == "quarantined"
+    node.transport.pause_reading()
+    try:
+        await until(lambda: other.connections)
+    finally:
+        node.transport.abort()
+
+
+@pytest.mark.parametrize(("reason", "connections"), [(b"token_expired", (2, 0)), (b"going_away", (1, 1))])
+async def test_the_stream_returns_to_the_same_node_only_after_its_token_has_expired(start, reason, connections):
+    node, other = Node(answers), Node(answers)
+    stream = await start(node, other)
+    await ask_until_answered(stream)
+    await node.socket.close(message=reason)
+    await ask_until_answered(stream)
+    assert (node.connections, other.connections) == connections

@@ -49,7 +49,7 @@ async def test_requests_and_the_order_stream_use_the_proxy_and_no_netrc(monkeypa
         async with AsyncClient("https://node.invalid:8443", timeout=0) as client:
             with pytest.raises(Unreachable, match="rejects the connection with status 403"):
                 await client.cancel_all(key="k")
-            client.open_order_stream()
+            client._remote.batches()  # connects the order stream
             for _ in range(2):
                 head = await heads.get()
                 assert head.startswith(b"CONNECT node.invalid:8443 ") and b"Authorization" not in head
