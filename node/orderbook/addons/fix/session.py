@@ -320,7 +320,7 @@ class Session:
             return
         self._attach, self.is_logged_on, self._heard_at = None, True, self._clock.monotonic()
         self._next_in, self._queue, self._gap_end, self._ask_again_at = attached.next_in, {}, 0, None
-        self._sync_at = self._heard_at + SYNC_SECONDS
+        self._sync_at, self._writer.active_at = self._heard_at + SYNC_SECONDS, self._heard_at
         terms = (Tag.ENCRYPT_METHOD, 0), (Tag.HEART_BT_INT, self._interval)
         self._outbox.begin(attached, compose(MsgType.LOGON, [*terms, (Tag.RESET_SEQ_NUM_FLAG, "Y" * attach.reset)]))
         if self._stored:

@@ -41,6 +41,16 @@ def test_nothing_is_written_before_the_commit_and_a_missing_answer_ends_the_conn
     assert (client.take(), client.session.closed) == ([], "no_answer")
 
 
+def test_a_tick_before_the_logon_is_written_causes_no_heartbeat(venue: Venue) -> None:
+    venue.wait(60)
+    client = venue.connect()
+    client.session.received(client.encoded(LOGON))
+    [batch] = client.session.take_batches()
+    client.session.answered(batch, venue.execute(batch, client.id))
+    client.session.tick()
+    assert client.take() == ["A 1"]
+
+
 def test_the_next_connection_continues_with_both_numbers_and_resends_what_was_missed(venue: Venue) -> None:
     first = log_on(venue)
     first.is_reading = False

@@ -10,6 +10,7 @@ from collections.abc import Callable, Coroutine
 from io import BytesIO
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 from urllib.parse import quote
 
 import pytest
@@ -19,6 +20,7 @@ from hypothesis import strategies as st
 from yarl import URL
 
 from orderbook.server.api.application import MAX_BODY_BYTES, HttpStatistics, client_application, outer_middleware
+from orderbook.server.api.http.errors import error_response
 from orderbook.server.api.routes.table import ROUTES
 from support.groups.members import PAIR, Members
 from support.server.http_client import CheckedClient
@@ -271,6 +273,12 @@ async def test_a_disconnecting_client_causes_no_error(alone: Members, caplog: py
         await ended.wait()
         await runner.cleanup()
     assert [record.getMessage() for record in caplog.records if record.levelname == "ERROR"] == []
+
+
+def test_a_write_to_a_client_that_is_disconnecting_is_no_error(caplog: pytest.LogCaptureFixture) -> None:
+    """After a stall, a node answers the pings of the streams that have left it meanwhile."""
+    error_response(Mock(transport=Mock(is_closing=lambda: True)), ConnectionResetError())
+    assert not caplog.records
 
 
 async def test_an_error_response_leaves_no_reference_cycles(alone: Members) -> None:

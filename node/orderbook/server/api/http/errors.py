@@ -215,7 +215,7 @@ def error_response(request: web.Request, error: Exception) -> JsonResponse:
     known: ApiError | None
     if isinstance(error, web.HTTPError):
         known = _of_http(error, request)
-    elif isinstance(error, ConnectionError) and request.transport is None:
+    elif isinstance(error, ConnectionError) and (request.transport is None or request.transport.is_closing()):
         known = invalid([("body", "the client has disconnected")])  # never sent
     elif (known := error_of(error)) is None:
         _logger.error("%s %s failed", request.method, request.path, exc_info=error)
