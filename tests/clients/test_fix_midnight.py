@@ -25,7 +25,7 @@ until = partial(waiting.until, seconds=SECONDS, every=0.02)
 
 
 class Ledger:
-    """Books the reports of a session as the guide says. It knows nothing but the messages of the engine."""
+    """Books the reports of a session by the rules of the guide. It knows nothing but the messages of the engine."""
 
     def __init__(self, session: Session) -> None:
         self.reports: dict[str, Message] = {}  # by ExecID
