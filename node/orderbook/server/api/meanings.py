@@ -140,6 +140,7 @@ _OF_ACCOUNTS = {
     "number": "number of the item that the command has appended, or 0",
     "next_in": "number of the next inbound message",
     "next_out": "number that the next item gets",
+    "renumbered_end": "the items before this number had other numbers before the last reset",
     "Suspension.reason": "why the trader is suspended",
     "SuspendedEvent.reason": "why the trader is suspended",
     **{
