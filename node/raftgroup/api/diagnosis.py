@@ -26,8 +26,8 @@ def explain_group(member: GroupMember, peers: Peers) -> str:
 def _situation(member: GroupMember) -> str:
     if member.waits_for.startswith(WAITING_TO_BE_ADDED):
         return (
-            f"{member.waits_for}, which needs a leader for that; the leader replaces a lost member of this name by "
-            f"itself; for a new member, call change_members in that group, with its members and {member.setup.name!r}"
+            f"{member.waits_for}, which needs a leader for that; the leader replaces a lost member of this name; "
+            f"for a new member, call change_members in that group, with its members and {member.setup.name!r}"
         )
     if member.replica is None:
         return member.waits_for

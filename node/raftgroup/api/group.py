@@ -95,7 +95,7 @@ class Group(Generic[Command, Result]):
     async def while_leading(self, work: Callable[[], Awaitable[T]]) -> T:
         """Run ``work()`` whenever this member is the leader, and cancel it when the member stops leading.
 
-        When ``work`` ends by itself, this method returns its result or raises its exception. A member that is paused or
+        If ``work`` is not cancelled, this method returns its result or raises its exception. A member that is paused or
         cut off notices late that it was replaced, so two members can run ``work`` at the same time for a moment.
         """
         while True:

@@ -1,6 +1,6 @@
 """A replicated map, queue and lock. docs/library/collections.md is the guide.
 
-Each module has a state machine, and a class whose methods send its commands. They use only the public API, so they are
+Each module has a state machine, and a class with methods that send commands. They use only the public API, so they are
 also examples to copy. Read ``map`` first. ``leases`` has what ``queue`` and ``lock`` share.
 """
 

@@ -141,7 +141,7 @@ class Lock:
             raise LeaseLost(lost) from cause
         finally:
             if not validity.expired():
-                with suppress(Unavailable, OutcomeUnknown):  # the lease ends by itself
+                with suppress(Unavailable, OutcomeUnknown):  # the lease will expire
                     await self.group.execute(Renew(resource, held.token, 0), timeout=lease)
 
     async def _keep(self, held: Lease, lease: float, validity: asyncio.Timeout) -> None:

@@ -21,7 +21,7 @@ class Job(Generic[T]):
 
 
 class QueueSize(NamedTuple):
-    """The numbers of jobs. A job whose lease has ended counts as ``leased`` until the next command."""
+    """The numbers of jobs. A job with an expired lease counts as ``leased`` until the next command."""
 
     ready: int
     leased: int

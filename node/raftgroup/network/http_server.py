@@ -129,7 +129,7 @@ def use_direct_routes(server: web.Server, application: web.Application) -> None:
 
 
 class JsonResponse(web.StreamResponse):
-    """A response whose ``body`` is encoded JSON.
+    """A response with encoded JSON as its ``body``.
 
     ``web.Response`` takes much longer to write its head, because it supports cookies, chunks, compression and signals.
     """
