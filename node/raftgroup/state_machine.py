@@ -166,6 +166,15 @@ class ByteStateMachine(Protocol):
 
 
 @runtime_checkable
+class HasInvariants(Protocol):
+    """A machine with invariants. Each snapshot checks them, because the check must visit the whole state."""
+
+    def broken_invariants(self) -> list[str]:
+        """Return a sentence for each violation. Runs in a forked child, on a copy of the state."""
+        ...
+
+
+@runtime_checkable
 class SelfChecking(Protocol):
     """A machine that checks its code against the group's data, because its classes can change between releases.
 

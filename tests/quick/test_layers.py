@@ -38,7 +38,7 @@ INTERFACE = {  # the only modules of the library that the exchange may import; s
 }
 FOLDERS = {  # inside of a package, too, a part may import only those before it; all of its folders must be listed
     "raftgroup.groups": ("state", "leader", "admission", "replica", "lifecycle", "member", "administration"),
-    "orderbook.book": ("messages", "state", "rules", "reads", "snapshots", "machine"),
+    "orderbook.book": ("messages", "state", "rules", "snapshots", "reads", "machine"),
     "orderbook.client": ("pairs", "records", "backend", "transport", "trading", "async_client", "blocking"),
     "orderbook.server": ("feeds", "orders", "api", "metrics", "node"),
     "orderbook.server.api": ("http", "routes", "streams", "openapi", "application"),

@@ -1,7 +1,7 @@
 """The order book: price-time priority matching as a deterministic state machine, without I/O.
 
 Read ``machine`` first: its class ``OrderBook`` applies a batch of commands, and returns their events. It uses five
-folders, and each of them imports only those before it: ``messages``, ``state``, ``rules``, ``reads`` and ``snapshots``.
+folders, and each of them imports only those before it: ``messages``, ``state``, ``rules``, ``snapshots`` and ``reads``.
 Clients need only ``messages``. So ``OrderBook`` and ``FORM``, which load the engine, are imported on first use.
 """
 

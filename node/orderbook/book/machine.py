@@ -32,12 +32,13 @@ from orderbook.book.messages.commands import (
     Suspend,
 )
 from orderbook.book.messages.constants import NEVER, VERSION
-from orderbook.book.messages.queries import OpenOrders, Statistics, Traders
+from orderbook.book.messages.queries import OpenOrders, OrderScan, Statistics, Traders
 from orderbook.book.messages.raw_events import typed
 from orderbook.book.messages.results import CommandResult
-from orderbook.book.reads.lists import page_of
+from orderbook.book.reads.lists import page_of, scan_orders
 from orderbook.book.reads.queries import answer, statistics
 from orderbook.book.reads.visibility import visible
+from orderbook.book.rules.accounts import broken_invariants
 from orderbook.book.rules.finished import kept_objects
 from orderbook.book.rules.mass_cancel import clear_session
 from orderbook.book.rules.trading import end_step, only_cancels, run_batch, run_tick
@@ -207,7 +208,16 @@ class OrderBook:
         """Answer a query, such as ``TopOfBook`` or ``Orders``. Raises ValueError for anything else."""
         if isinstance(query, Traders | OpenOrders):
             return page_of(self._book, query)
+        if isinstance(query, OrderScan):
+            return scan_orders(self._book, query)
         return answer(self._book, query)
+
+    def broken_invariants(self) -> list[str]:
+        """Answer ``BrokenInvariants`` for the check that the group makes with each snapshot."""
+        try:
+            return broken_invariants(self._book)
+        except LookupError as error:  # an exception would prevent all further snapshots
+            return [f"an order or a withdrawal needs a balance that does not exist: {error!r}"]
 
     def statistics(self) -> Statistics:
         """Return the counters for metrics."""

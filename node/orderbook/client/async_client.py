@@ -245,7 +245,11 @@ class AsyncClient(AsyncTrading):
             await self._run_with_new_key(DropMailbox(name, trader))
 
     async def check_invariants(self, node: str | None = None, *, consistency: Consistency = "strong") -> list[str]:
-        """Check the invariants of accounts on one node, and return a sentence for each violation."""
+        """Check the invariants of accounts on one node, and return a sentence for each of the first 100 violations.
+
+        For a strong check the node forks, which delays its orders by some ten milliseconds if the book is large.
+        A weak one returns the node's last check, which each snapshot renews.
+        """
         return list(
             (await self.request("GET", "/v1/invariants", {"consistency": consistency}, node=node))["violations"]
         )

@@ -10,12 +10,22 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Literal, Self, TypeVar
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, StringConstraints, WrapValidator, model_validator
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    StringConstraints,
+    WrapValidator,
+    model_validator,
+)
 
 from orderbook.book.messages import field_types
 from orderbook.book.messages.constants import (
     MAX_INTEGER,
 )
+from orderbook.book.messages.queries import MAX_PAGE
 from orderbook.protocol import patterns
 from orderbook.protocol.strict import whole_number
 
@@ -134,6 +144,11 @@ QueryRevision = Annotated[Revision, BeforeValidator(whole_number)]
 QueryIndex = Annotated[int, Field(ge=0, le=MAX_MEMBER_ID), BeforeValidator(whole_number)]
 QueryDepth = Annotated[int, Field(ge=1, le=1000, description="price levels per side"), BeforeValidator(whole_number)]
 QueryLimit = Annotated[int, Field(ge=1, le=10_000, description="maximum number of rows"), BeforeValidator(whole_number)]
+QueryPage = Annotated[  # for rows that change, so that the node must read all of them in one step
+    QueryLimit,
+    Field(description=f"maximum number of rows; an answer has at most {MAX_PAGE:,}, and `more` shows if others follow"),
+    AfterValidator(lambda limit: min(limit, MAX_PAGE)),
+]
 QueryCursor = Annotated[
     str,
     StringConstraints(pattern=patterns.CURSOR),

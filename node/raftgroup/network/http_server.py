@@ -50,7 +50,7 @@ DIRECT_ROUTES: web.AppKey[Mapping[tuple[str, str], Handler]] = web.AppKey("DIREC
 """Handlers by method and URL, which are called without the router and the middlewares of their application.
 
 That saves several coroutines for each request. A direct handler must respond like the regular route, which still serves
-unusual requests. It can't use ``request.match_info``, and must return a ``JsonResponse``.
+unusual requests. It can't use ``request.match_info``, and its response causes no signal of the application.
 """
 _logger = logging.getLogger("raftgroup.network")
 

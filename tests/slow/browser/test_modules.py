@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -21,7 +22,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="module"), needs_chromium]
 async def page(browser: Browser) -> AsyncIterator[Page]:
     """Open a document on the node's origin, from which the modules can be imported."""
     application = web.Application()
-    add_page_routes(application)
+    add_page_routes(application, (), lambda: asyncio.sleep(0))
     server = TestServer(application)
     await server.start_server()
     async with shown(browser, str(server.make_url("/page/icon.svg"))) as opened:

@@ -45,6 +45,7 @@ async def half_of_the_sustainable_rate(root: Path) -> int:
 
 
 async def check_invariants_regularly(venue: Venue) -> None:
+    """Read the results of the checks that the nodes make with their snapshots, as ``orderbook status`` does."""
     while True:
         for node in venue.admin.nodes:
             await asyncio.sleep(PERIOD_SECONDS)

@@ -77,7 +77,7 @@ class BusyNode:
         self._first = self.book.index + 1
         self._frames: dict[int, str] = {}  # by log index; a page resumes if a stall has ended its connection
         application = web.Application()
-        add_page_routes(application)
+        add_page_routes(application, (), lambda: asyncio.sleep(0))
         for path, document in (
             (
                 "/v1/pairs",

@@ -15,14 +15,14 @@ from orderbook.addons.binance.calls import Call
 from orderbook.addons.binance.errors import NO_HISTORY, Code, SpotError
 from orderbook.addons.binance.parameters import Parameters
 from orderbook.addons.binance.symbols import Symbol
-from orderbook.book import Balances, Discount, FindOrder, FindSuspension, Orders, OrderState
+from orderbook.book import Balances, Discount, FindOrder, FindSuspension, OrderState
 from orderbook.book.messages.constants import MAX_INTEGER
 from orderbook.book.messages.queries import AccountView
 from orderbook.book.state.amounts import discounted
 from orderbook.client.backend import Document
 from orderbook.client.errors import ApiRejected
 from orderbook.client.pairs import MILLIONTH, Step
-from orderbook.client.routes import order_of
+from orderbook.client.routes import joined, order_of
 
 _DERIVED_ID = re.compile(rf"{reports.DERIVED_ID}([1-9][0-9]{{0,15}})")
 _NO_SUCH_ORDER = "Order does not exist."  # clients compare this text
@@ -71,24 +71,26 @@ async def order(call: Call) -> Document:
 async def open_orders(call: Call) -> list[Document]:
     symbols = call.venue.symbols.by_pair
     found = await read_open_orders(call, call.symbol().pair if "symbol" in call.parameters else None)
-    return [reports.order_document(symbols[one.pair], one) for one in found.values() if one.pair in symbols]
+    return await call.rows(
+        reports.order_document(symbols[one.pair], one) for one in found.values() if one.pair in symbols
+    )
 
 
 async def all_orders(call: Call) -> list[Document]:
     symbol = call.symbol()
     rows = await call.own_history("orders", {"pair": symbol.pair, **call.page("orderId")})
-    return [reports.order_document(symbol, order_of(row)) for row in rows]
+    return await call.rows(reports.order_document(symbol, order_of(row)) for row in rows)
 
 
 async def trades(call: Call) -> list[Document]:
     symbol, trader, id = call.symbol(), call.key.trader, call.parameters.optional_integer("orderId")
     fills = await call.own_history("fills", {"pair": symbol.pair, "own": "true", "order_id": id, **call.page("fromId")})
-    return [
+    return await call.rows(
         reports.own_trade(symbol, fill, side)
         for fill in fills
         for side in ("bid", "ask")
         if fill[f"{side}_trader"] == trader and id in (None, fill[f"{side}_order_id"])
-    ]
+    )
 
 
 async def status(call: Call) -> Document:
@@ -197,7 +199,15 @@ async def read_order(call: Call, symbol: Symbol, named: Named) -> OrderState[int
 
 async def read_open_orders(call: Call, pair: str | None) -> reports.OrdersById:
     """Return the caller's open orders by id."""
-    return {one.id: one for one in await call.client.query(Orders(call.key.trader, pair))}
+    orders: reports.OrdersById = {}
+    wanted = {"trader": call.key.trader, "pair": pair, "consistency": "strong"}
+    while True:  # the client's query would convert a whole page in one step
+        answer = await call.client.request("GET", "/v1/orders", wanted)
+        page = await call.rows(map(order_of, answer["orders"]))
+        orders.update((one.id, one) for one in page)
+        if not answer["more"]:
+            return orders
+        wanted["after"] = joined((page[-1].id, page[-1].arrival))
 
 
 async def find(call: Call, id: int | str, text_field: str = "client_order_id") -> OrderState[int]:

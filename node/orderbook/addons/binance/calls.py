@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from math import inf
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from orderbook.addons.binance.market import Market
 from orderbook.addons.binance.parameters import Parameters
@@ -15,6 +16,8 @@ from orderbook.book import Command, CommandResult
 from orderbook.client.async_client import AsyncClient
 from orderbook.client.backend import Document
 from orderbook.client.errors import CommandRejected
+
+T = TypeVar("T")
 
 
 class Call(NamedTuple):
@@ -55,6 +58,10 @@ class Call(NamedTuple):
         """Return the caller's rows, including all that were acknowledged before. A period with a gap fails."""
         trader = self.key.trader
         return await self.venue.history(table, parameters | {"trader": trader, "complete": "true"}, trader)
+
+    async def rows(self, rows: Iterable[T]) -> list[T]:
+        """Compute a list in steps. A long one waits for turns like the work of strangers, also in a signed request."""
+        return await self.venue.strangers.collect(self.reader.name, rows)
 
     def symbol(self) -> Symbol:
         return self.venue.symbols.named(self.parameters.text("symbol"))

@@ -1,7 +1,8 @@
 """The endpoints, and the checks of each request. The REST API and the WebSocket API share both.
 
 Signed requests start at once, as long as they are within their limits. All else is the work of *strangers*, and waits
-for its turn in ``Venue.strangers``: public requests, failed attempts, and the messages of their WebSockets.
+for its turn in ``Venue.strangers``: public requests, failed attempts, and the messages of their WebSockets. So do
+the further steps of a long list in any answer (``Call.rows``).
 """
 
 from __future__ import annotations

@@ -47,7 +47,7 @@ async def exchange_info(call: Call) -> Document:
         "serverTime": call.venue.runtime.wall_ms(),
         "rateLimits": [limit.document for limit in call.rate_limits],
         "exchangeFilters": [],
-        "symbols": [symbol.document() | hidden for symbol in symbols],
+        "symbols": await call.rows(symbol.document() | hidden for symbol in symbols),
     }
 
 
@@ -66,7 +66,7 @@ async def depth(call: Call) -> Document:
 async def trades(call: Call) -> list[Document]:
     symbol = call.symbol()
     found = await call.venue.history("fills", {"pair": symbol.pair, **call.page("fromId")}, call.reader)
-    return [
+    return await call.rows(
         {
             "id": fill["trade_id"],
             "price": symbol.at(fill["revision"]).tick.text(fill["price"]),
@@ -77,13 +77,13 @@ async def trades(call: Call) -> list[Document]:
             "isBestMatch": True,
         }
         for fill in found
-    ]
+    )
 
 
 async def aggregate_trades(call: Call) -> list[Document]:
     symbol = call.symbol()
     found = await call.venue.history("aggregates", {"pair": symbol.pair, **call.page("fromId")}, call.reader)
-    return [
+    return await call.rows(
         {
             "a": row["first_id"],
             "p": symbol.at(row["revision"]).tick.text(row["price"]),
@@ -95,7 +95,7 @@ async def aggregate_trades(call: Call) -> list[Document]:
             "M": True,
         }
         for row in found
-    ]
+    )
 
 
 async def klines(call: Call) -> list[list[Any]]:
@@ -106,7 +106,7 @@ async def klines(call: Call) -> list[list[Any]]:
         raise SpotError(Code.INVALID_PARAMETER, "klines begin in UTC; leave out timeZone, or use a shorter interval")
     wanted = {"pair": symbol.pair, "interval": interval, **call.page()}
     found = await call.venue.history("candles", wanted, call.reader)
-    complete = [summaries.kline(symbol, candle) for candle in found if candle["complete"]]
+    complete = await call.rows(summaries.kline(symbol, candle) for candle in found if candle["complete"])
     if found and not complete:  # a client that reads page by page would take an empty one for the end
         message = f"the klines through {found[-1]['end_ms']} are in a gap of the history; request another time"
         raise SpotError(Code.INVALID_PARAMETER, message)
@@ -146,7 +146,7 @@ async def price_ticker(call: Call) -> Document | list[Document]:
 async def book_ticker(call: Call) -> Document | list[Document]:
     symbols = _symbols(call)
     books = await call.market.live_books()
-    return _one_or_all(call, [summaries.book_ticker(symbol, books) for symbol in symbols])
+    return _one_or_all(call, await call.rows(summaries.book_ticker(symbol, books) for symbol in symbols))
 
 
 async def _tickers(call: Call, window: Document) -> Document | list[Document]:

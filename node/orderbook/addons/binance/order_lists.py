@@ -29,7 +29,9 @@ async def open_lists(call: Call) -> list[Document]:
 async def all_lists(call: Call) -> list[Document]:
     page = call.page("fromId")
     rows = await call.own_history("orders", page | {"linked": "true", "limit": min(2 * page["limit"], 1000)})
-    orders = [order for order in map(order_of, rows) if reports.list_id_of(order) >= (page["from_id"] or 0)]
+    orders = [
+        order for order in await call.rows(map(order_of, rows)) if reports.list_id_of(order) >= (page["from_id"] or 0)
+    ]
     lists = await _documents(call, orders)
     return lists[-page["limit"] :] if page["from_id"] is page["start_ms"] is None else lists[: page["limit"]]
 
@@ -65,9 +67,7 @@ async def _partner(call: Call, order: OrderState[int]) -> OrderState[int]:
 
 async def _documents(call: Call, orders: Iterable[OrderState[int]]) -> list[Document]:
     """Return the lists to which these orders belong."""
-    symbols, documents = call.venue.symbols.by_pair, []
-    for first, *other in reports.by_list(orders):
-        if first.linked_order_id and first.pair in symbols:
-            both = [first, *(other or [await _partner(call, first)])]
-            documents.append(reports.list_document(symbols[first.pair], both))
-    return documents
+    symbols, lists = call.venue.symbols.by_pair, []
+    for first, *other in reports.by_list(order for order in orders if order.linked_order_id and order.pair in symbols):
+        lists.append([first, *(other or [await _partner(call, first)])])
+    return await call.rows(reports.list_document(symbols[both[0].pair], both) for both in lists)

@@ -125,7 +125,8 @@ async def read_tickers(
             )
     times = {"openTime": answer["start_ms"], "closeTime": answer["time_ms"]}
     books = await market.live_books()
-    return [book_ticker(symbol, books) | _ticker(symbol, by_pair[symbol.pair]) | times for symbol in symbols]
+    tickers = (book_ticker(symbol, books) | _ticker(symbol, by_pair[symbol.pair]) | times for symbol in symbols)
+    return await venue.strangers.collect(reader if isinstance(reader, str) else reader.name, tickers)
 
 
 class Summaries:

@@ -100,10 +100,10 @@ async def cancel_all(call: Call) -> list[Document]:
     if not before:
         raise SpotError(Code.CANCEL_REJECTED, UNKNOWN_ORDER)
     result = await call.execute(CancelAll(call.key.trader, symbol.pair))
-    return [
+    return await call.rows(
         reports.list_document(symbol, orders) if len(orders) == 2 else reports.cancelled_document(symbol, orders[0])
         for orders in reports.by_list(_cancelled_orders(call, result, before).values())
-    ]
+    )
 
 
 async def cancel_replace(call: Call) -> Document:

@@ -37,6 +37,7 @@ class MarketData:
         self.runtime = runtime
         self.feed = MarketFeed(runtime)
         self.books = Books(Depth(), {})
+        self.snapshot_lock = asyncio.Lock()  # held for a snapshot and the pause after it
         self._client = client
         self._subscribers: list[Subscriber] = []
         self._tasks: list[asyncio.Future[None]] = []
@@ -177,10 +178,11 @@ class Subscriber:
 
     @asynccontextmanager
     async def _pausing(self) -> AsyncIterator[None]:
-        """Leave most of the time to the orders of other connections, however many requests a client sends."""
-        began = self._market.runtime.monotonic()
-        yield
-        await asyncio.sleep((self._market.runtime.monotonic() - began) * PAUSE_FACTOR)
+        """Leave most of the time to orders, however many requests the clients send on all their connections."""
+        async with self._market.snapshot_lock:
+            began = self._market.runtime.monotonic()
+            yield
+            await asyncio.sleep((self._market.runtime.monotonic() - began) * PAUSE_FACTOR)
 
     def _send_snapshot(self, request: Message, pair: str) -> None:
         self._market.publish()  # the snapshot includes these changes, so its subscription must not get them

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from struct import Struct
 from typing import Any, NamedTuple
 
@@ -46,6 +47,7 @@ class KeptFills(NamedTuple):
 
     pair: str | None = None
     since: tuple[int, int] | None = None
+    newest_first: bool = False
 
 
 class OrderCount(NamedTuple):
@@ -65,6 +67,19 @@ class Orders(NamedTuple):
     after: tuple[int, int] | None = None
 
 
+class OrderScan(NamedTuple):
+    """Get the answer to ``orders`` in steps of bounded work, however many orders the trader has.
+
+    A step that does not complete the answer returns the OrderScan for the next step. The book may change in between,
+    and the answer is that of the state at the last step. ``found`` has the orders so far, each with a value that shows
+    whether it has changed since. ``position`` is (id, arrival) of the last order that was examined.
+    """
+
+    orders: Orders
+    found: tuple[tuple[Any, Any], ...] = ()
+    position: tuple[int, int] | None = None
+
+
 class FindOrder(NamedTuple):
     """Get an open or finished order of a trader as an OrderState, or None. A string is a client order id.
 
@@ -82,6 +97,16 @@ class FinishedOrders(NamedTuple):
     trader: str
     pair: str | None = None
     limit: int | None = None
+
+
+class KeptOrders(NamedTuple):
+    """Get the same orders as ``FinishedOrders`` as an iterator, which creates each OrderState when it is taken.
+
+    The book may change in between, because a finished order stays as it is.
+    """
+
+    trader: str
+    pair: str | None = None
 
 
 class Assets(NamedTuple):
@@ -191,13 +216,17 @@ class BookView(NamedTuple):
 
 
 class FillsView(NamedTuple):
-    """``fills`` are (log index, ordinal, event), oldest first.
+    """``fills`` are (log index, ordinal, event), and ``total`` is their number at the time of the query.
+
+    The iterator reads each fill when it is taken, and the book may change in between. It returns no later fills, and it
+    ends early if the book has dropped the next one. So the fills that it returns are always consecutive.
 
     ``gap`` is True if fills after ``since`` may have been dropped. It can be a false alarm if all kept fills of a pair
     are newer than ``since``, because the sequence of the last dropped fill is unknown.
     """
 
-    fills: list[tuple[int, int, RawEvent]]
+    fills: Iterator[tuple[int, int, RawEvent]]
+    total: int
     gap: bool
 
 

@@ -5,6 +5,8 @@ after its trader or order has gone. The pages together have each row that existe
 arrival number meanwhile, for example through an amend, can appear a second time.
 
 A page examines about ``STEPS`` traders, balances and orders. It can therefore be short or empty although more follows.
+
+``scan_orders`` bounds the search for the orders of one trader in the same way.
 """
 
 from __future__ import annotations
@@ -14,13 +16,24 @@ from collections.abc import Iterable, Iterator
 from itertools import takewhile
 from typing import Any, NamedTuple
 
-from orderbook.book.messages.queries import ORDER_CURSOR, OpenOrders, Page, Traders, TraderView, checked_limit
+from orderbook.book.messages.order_state import OrderState
+from orderbook.book.messages.queries import (
+    ORDER_CURSOR,
+    OpenOrders,
+    OrderScan,
+    Page,
+    Traders,
+    TraderView,
+    checked_limit,
+)
 from orderbook.book.reads.queries import balances_of, discount_of, state_of
+from orderbook.book.snapshots.order_rows import to_row
 from orderbook.book.state.book import Book
 from orderbook.book.state.orders import LiveOrder, TraderState
 
 STEPS = 4000
 _SORTED_PER_PAGE = 1000
+_STEPS_PER_STATE = 30  # creating an OrderState takes as long as examining this many orders
 
 
 class _Position(NamedTuple):
@@ -83,6 +96,30 @@ def _open_orders(book: Book, query: OpenOrders, limit: int) -> Page:
             return Page(rows, str(_Position(id, arrival, trader.name)))
         steps += 1
     return Page(rows, None)
+
+
+def scan_orders(book: Book, scan: OrderScan) -> list[OrderState[int]] | OrderScan:
+    """Continue a search for up to ``STEPS``. Return the answer, or the scan for the next step."""
+    query, steps = scan.orders, 0
+    trader, limit = book.trader_named(query.trader), checked_limit(query.limit)
+    names = {trader.name: 0}  # for ``to_row``
+    found = [  # an order that was moved has a new arrival number, and the search reaches it again
+        (order, state, row)
+        for state, row in scan.found
+        if (order := book.orders.get(state.id)) is not None and order.arrival == state.arrival
+    ]
+    id, arrival = scan.position or query.after or (0, 0)
+    order = _following(book, trader, id, arrival) if id else trader.first
+    while order is not None and len(found) < limit:
+        if steps >= STEPS:
+            return OrderScan(query, tuple([each[1:] for each in found]), (id, arrival))
+        if order.arrival > arrival:
+            arrival = order.arrival
+            if query.pair is None or query.pair == order.side.pair.name:
+                found.append((order, state_of(order), to_row(order, names)))
+                steps += _STEPS_PER_STATE
+        id, order, steps = order.number, order.trader_next, steps + 1
+    return [state if row == to_row(order, names) else state_of(order) for order, state, row in found]
 
 
 def _following(book: Book, trader: TraderState, id: int, arrival: int) -> LiveOrder | None:

@@ -1,7 +1,11 @@
-"""Answer the queries of ``messages.queries`` and ``messages.mailbox_items``, except for the two of ``lists``."""
+"""Answer the queries of ``messages.queries`` and ``messages.mailbox_items``, except for those of ``lists``."""
 
 from __future__ import annotations
 
+from bisect import bisect_right
+from collections.abc import Iterator
+from contextlib import suppress
+from heapq import merge
 from itertools import islice
 from typing import Any
 
@@ -46,6 +50,7 @@ from orderbook.book.messages.queries import (
     HasAccount,
     IsClosed,
     KeptFills,
+    KeptOrders,
     Limits,
     LimitsView,
     MemoryUsed,
@@ -87,13 +92,17 @@ def answer(book: Book, query: Any) -> Any:
         pairs = [pair for pair in book.pairs.values() if query.pair in (None, pair.name)]
         return [(pair.name, pair.bids.levels.packed(), pair.asks.levels.packed(), pair.revision) for pair in pairs]
     if isinstance(query, Fills):
-        return [typed(event, (index, ordinal)) for index, ordinal, event in _fills(book, query).fills]
+        return [typed(event, (index, ordinal)) for index, ordinal, event in _fills(book, KeptFills(*query)).fills]
     if isinstance(query, KeptFills):
         return _fills(book, query)
     if isinstance(query, OrderCount):
         return _count_orders(book)
-    if isinstance(query, Orders | FinishedOrders):
+    if isinstance(query, Orders):
         return [state_of(order) for order in _orders(book, query)]
+    if isinstance(query, FinishedOrders):
+        return list(islice(_finished_orders(book, query), checked_limit(query.limit)))
+    if isinstance(query, KeptOrders):
+        return _finished_orders(book, query)
     if isinstance(query, FindOrder):
         order = _find_order(book, query)
         return state_of(order) if isinstance(order, LiveOrder) else order
@@ -233,24 +242,46 @@ def levels_of(side: BookSide, depth: int) -> list[tuple[int, int, int]]:
     return rows
 
 
-def _fills(book: Book, query: Fills | KeptFills) -> FillsView:
+def _fills(book: Book, query: KeptFills) -> FillsView:
     if query.pair is None:
         pairs = book.pairs_by_index
     else:
         present = book.pairs.get(query.pair)
         pairs = [] if present is None else present.revisions()
-    found = [fill for pair in pairs for fill in _kept_fills(pair)]
-    if query.since is not None:
-        after = tuple(query.since)
-        found = [(index, ordinal, event) for index, ordinal, event in found if (index, ordinal) > after]
-    if len(pairs) > 1:
-        found.sort()  # by sequence, which is unique
-    return FillsView(found, query.since is not None and any(_has_gap(pair.fills, query.since) for pair in pairs))
+    kept = [(pair, numbers) for pair in pairs if (numbers := _numbers_after(pair.fills, query.since))]
+    has_gap = query.since is not None and any(_has_gap(pair.fills, query.since) for pair in pairs)
+    return FillsView(_merged_fills(kept, query.newest_first), sum(len(numbers) for _, numbers in kept), has_gap)
 
 
-def _kept_fills(pair: Pair) -> list[FillRow]:
-    rows = pair.fills.oldest_first()
-    return [(index, ordinal, (*event, pair.revision)) for index, ordinal, event in rows] if pair.revision else rows
+class _FillDropped(Exception):
+    """The book has dropped a fill since the query that would return it."""
+
+
+def _numbers_after(ring: FillRing, since: tuple[int, int] | None) -> range:
+    """Return the numbers of the kept fills after a sequence. They count all fills of the ring, from 0."""
+    numbers = range(ring.count - len(ring.items), ring.count)
+    if since is None:
+        return numbers
+    return numbers[bisect_right(numbers, tuple(since), key=lambda number: _fill_at(ring, number)[:2]) :]
+
+
+def _fill_at(ring: FillRing, number: int) -> FillRow:
+    from_end = number - int(ring.count)
+    if from_end < -len(ring.items):
+        raise _FillDropped
+    return ring.items[(int(ring.oldest) + from_end) % len(ring.items)].to_row()
+
+
+def _merged_fills(kept: list[tuple[Pair, range]], newest_first: bool) -> Iterator[FillRow]:
+    of_pairs = (_fills_of(pair, numbers[::-1] if newest_first else numbers) for pair, numbers in kept)
+    with suppress(_FillDropped):
+        yield from merge(*of_pairs, reverse=newest_first)  # by sequence, which is unique
+
+
+def _fills_of(pair: Pair, numbers: range) -> Iterator[FillRow]:
+    for number in numbers:
+        index, ordinal, event = _fill_at(pair.fills, number)
+        yield index, ordinal, (*event, pair.revision) if pair.revision else event
 
 
 def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
@@ -264,11 +295,13 @@ def _has_gap(ring: FillRing, since: tuple[int, int]) -> bool:
     return (last_index, last_ordinal + 1) < (index, ordinal)
 
 
-def _orders(book: Book, query: Orders | FinishedOrders) -> list[LiveOrder]:
+def _finished_orders(book: Book, query: FinishedOrders | KeptOrders) -> Iterator[OrderState[int]]:
+    kept = kept_orders(book, book.trader_named(query.trader))
+    return (state_of(order) for order in reversed(kept) if query.pair in (None, order.side.pair.name))
+
+
+def _orders(book: Book, query: Orders) -> list[LiveOrder]:
     limit = checked_limit(query.limit)
-    if isinstance(query, FinishedOrders):
-        kept = kept_orders(book, book.trader_named(query.trader))
-        return [order for order in reversed(kept) if query.pair in (None, order.side.pair.name)][:limit]
     after = query.after
     if after is not None and [*map(_is_positive, after)] != [True, True]:
         raise ValueError(f"after must be (id, arrival), integers from 1 to {c.MAX_INTEGER}, not {after!r}")

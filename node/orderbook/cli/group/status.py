@@ -26,7 +26,9 @@ def status(
     timeout: Annotated[float, typer.Option(help="Wait this long for each node, at least 1 s.", min=0.0)] = 5.0,
     as_json: AsJson = False,
 ) -> None:
-    """Show the state of each node, and check the invariants of accounts if the group has any.
+    """Show the state of each node, and a check of the invariants of accounts if the group has any.
+
+    A node checks the invariants with each snapshot. To check the present state, run `orderbook admin snapshot` first.
 
     Exit codes: 0 all nodes are online, 1 some are not, they belong to different groups, or an invariant is broken, 2
     invalid arguments, 3 no node answers.
@@ -66,12 +68,13 @@ def status(
 
 
 async def _check_invariants(client: AsyncClient, found: list[dict[str, Any]]) -> None:
-    """Add ``invariants`` to the status of one node. The check loads its machine, so a follower is preferred."""
+    """Add ``invariants`` to the status of one node. Its first check can need a fork, so a follower is preferred."""
     able = [one for one in found if one["online"] and one.get("accounts") == "spot"]
     if able:
         one = min(able, key=lambda one: one["role"] == "leader")
         try:
-            one["invariants"] = {"violations": await client.check_invariants(one["address"], consistency="weak")}
+            weak = {"consistency": "weak"}
+            one["invariants"] = await client.request("GET", "/v1/invariants", weak, node=one["address"])
         except GroupError as error:
             one["invariants"] = {"error": str(error)}
 
@@ -79,7 +82,8 @@ async def _check_invariants(client: AsyncClient, found: list[dict[str, Any]]) ->
 def _invariants_text(invariants: dict[str, Any]) -> str:
     if "error" in invariants:
         return f"not checked: {invariants['error']}"
-    return f"BROKEN: {'; '.join(invariants['violations'])}" if invariants["violations"] else "all hold"
+    result = f"BROKEN: {'; '.join(invariants['violations'])}" if invariants["violations"] else "all hold"
+    return f"{result} (checked at index {invariants['index']})"
 
 
 def _name_conflicts(one: dict[str, Any]) -> list[str]:

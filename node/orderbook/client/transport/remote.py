@@ -169,21 +169,26 @@ class Remote:
         return await self.connection.call("GET", path, query=query, started=started, **options)
 
     async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
+        found, index, has_more = await self._query_page(query, consistency)
+        while has_more and isinstance(query, Orders) and len(found) != query.limit:
+            rest = query._replace(
+                after=(found[-1].id, found[-1].arrival), limit=query.limit and query.limit - len(found)
+            )
+            page, _, has_more = await self._query_page(rest, consistency)
+            found += page
+        return found, index
+
+    async def _query_page(self, query: Any, consistency: Consistency) -> tuple[Any, int, bool]:
+        """Return the value, its index, and whether the node has left out further rows."""
         (path, parameters), read = routes.request_of_query(query)
         try:
             answer = await self.read(path, {**parameters, "consistency": consistency})
         except ApiRejected as error:
             if error.code not in _ABSENT or isinstance(query, OpenOrders):
                 raise
-            return [] if isinstance(query, _LISTS) else error.document.get("order_id"), error.document["index"]
+            return [] if isinstance(query, _LISTS) else error.document.get("order_id"), error.document["index"], False
         with self.connection.reading():
-            found = read(answer)
-        if isinstance(query, Orders) and answer["more"] and len(found) != query.limit:
-            rest = query._replace(
-                after=(found[-1].id, found[-1].arrival), limit=query.limit and query.limit - len(found)
-            )
-            found += (await self.query(rest, consistency))[0]
-        return found, answer["index"]
+            return read(answer), answer["index"], answer.get("more", False)
 
     async def listing(self, consistency: Consistency) -> Listing:
         answer = await self.read("/v1/pairs", {"consistency": consistency})

@@ -5,7 +5,7 @@ A request to /v1 takes these steps:
 1. ``outer_middleware`` measures its duration, converts exceptions to responses, and adds the headers of CORS.
 2. ``_dispatch`` authenticates the client (``access``), reads the body, and waits for a turn (``scheduler``).
 3. It validates the path, the query and the body, and passes them as a ``calls.Call`` to the handler of the route.
-4. It encodes the handler's response.
+4. It encodes the handler's response. A long one is sent in parts, each in a turn.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, cast
 
@@ -55,7 +55,9 @@ MAX_BODY_BYTES = 1 << 20
 BODY_SECONDS = 30.0
 IDEMPOTENCY_KEY = "Idempotency-Key"
 SMALL_REQUEST_BYTES = 512  # of URL and body: an order or a few
+PART_BYTES = 256 << 10  # of a response, which are encrypted and sent in one turn
 NO_ROUTE = "none"
+_STRANGERS = "\nstrangers"  # all requests for which no token is checked share their turns
 _JSON = "application/json"
 _CORS_HEADERS = {
     "Access-Control-Allow-Methods": "GET, POST, PUT, PATCH, DELETE",
@@ -123,15 +125,15 @@ def client_application(
     stream = order_stream(runtime, group, sockets, max_queued_bytes, order_streams, scheduler)
     application.router.add_get("/v1/streams/orders", stream, allow_head=False)
     if feeds is not None:
-        add_stream_routes(application, runtime, feeds, sockets)
+        add_stream_routes(application, runtime, feeds, sockets, scheduler)
     served = tuple(route.canonical for route in application.router.resources() if route.canonical in openapi.STREAMS)
 
-    async def describe(_request: web.Request) -> JsonResponse:
+    async def describe(_request: web.Request) -> web.StreamResponse:
         # Generated at the first request, in a thread, so that it delays neither the node's start nor orders.
-        return JsonResponse(await asyncio.to_thread(_description, served))
+        return _in_parts(scheduler, _STRANGERS, await asyncio.to_thread(_description, served))
 
     application.router.add_get("/openapi.json", describe, allow_head=False)
-    add_page_routes(application, page_nodes)
+    add_page_routes(application, page_nodes, lambda: scheduler.turn(_STRANGERS, is_read=True))
     return application
 
 
@@ -220,7 +222,7 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
             url = request.raw_path
             is_small = route.executes and len(url) + len(data) <= SMALL_REQUEST_BYTES
             if not (is_small and scheduler.start_at_once()):
-                await scheduler.turn(grant.name)
+                await scheduler.turn(grant.name, is_read=is_read)
             call = Call(
                 group,
                 node,
@@ -238,12 +240,29 @@ def _dispatch(route: Route, group: GroupMember, node: NodeParts, body_seconds: f
             scheduler.leave(holder)
         if response.csv is not None:  # never for a direct route, because its URL has no parameters
             return web.Response(text=response.csv, content_type="text/csv", headers=response.headers)
-        encoded = JsonResponse(msgspec.json.encode(response.document), response.status, response.headers)
+        body = msgspec.json.encode(response.document)
+        if len(body) > PART_BYTES:
+            return _in_parts(scheduler, grant.name, body, response.status, response.headers)
+        encoded = JsonResponse(body, response.status, response.headers)
         if scheduler.in_progress:  # creating all responses of a turn and then sending all is faster than alternating
             await asyncio.sleep(0)
         return encoded
 
     return serve
+
+
+def _in_parts(
+    scheduler: RequestScheduler, principal: str, body: bytes, status: int = 200, headers: Mapping[str, str] = {}
+) -> web.Response:
+    """Return a response with a long JSON body, each part of which waits for a turn of the principal."""
+
+    async def parts() -> AsyncIterator[bytes]:
+        for start in range(0, len(body), PART_BYTES):
+            await scheduler.turn(principal, is_read=True)
+            yield body[start : start + PART_BYTES]
+
+    all_headers = {**headers, hdrs.CONTENT_LENGTH: str(len(body))}
+    return web.Response(body=parts(), status=status, headers=all_headers, content_type=_JSON, charset="utf-8")
 
 
 def _parameters(location: str, model: type[Parameters], values: Any) -> Parameters:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import functools
 import gzip
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from hashlib import sha256
 from importlib import resources
 from typing import NamedTuple
@@ -51,17 +51,22 @@ def page_files() -> Mapping[str, PageFile]:
     return files
 
 
-def add_page_routes(application: web.Application, nodes: Sequence[str] = ()) -> None:
-    """Add the routes of the page. ``nodes`` are the origins (``https://host:port``) of the nodes for browsers."""
+def add_page_routes(application: web.Application, nodes: Sequence[str], turn: Callable[[], Awaitable[None]]) -> None:
+    """Add the routes of the page. ``nodes`` are the origins (``https://host:port``) of the nodes for browsers.
+
+    A request awaits ``turn`` before it gets a file, because a client needs no token to request many at a time.
+    """
     headers = page_headers(nodes)
 
     async def index(request: web.Request) -> web.Response:
+        await turn()
         return _answer(request, page_files()[INDEX], headers)
 
     async def file(request: web.Request) -> web.Response:
         found = page_files().get(request.match_info["file"])
         if found is None:
             raise web.HTTPNotFound
+        await turn()
         return _answer(request, found, headers)
 
     async def list_nodes(_request: web.Request) -> JsonResponse:

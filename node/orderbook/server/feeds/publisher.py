@@ -9,7 +9,7 @@ Rules:
 1. New entries are published in rounds. After a round the feeds pause for several times its duration, so that orders
    get most of the time. Under load a round therefore covers many entries, and each subscriber gets them in one frame.
 2. A subscriber is *live* if it was sent everything up to the last round. Otherwise it is *behind*. Subscribers that are
-   behind are served in time slices, and not faster than they read.
+   behind are served in time slices, and not faster than they read. After a full slice, they wait for the same time.
 3. Subscribers with the same view get the same bytes, whether they are live or behind (``packets``).
 4. A subscriber may request events that this node has not applied yet, because it was connected to a faster node. It is
    behind until they are there.
@@ -26,7 +26,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from orderbook.book import Pairs
+from orderbook.book import TopOfBook
 from orderbook.book.messages.constants import FILL
 from orderbook.protocol.feed_frames import FeedFrameKind, FeedKind, FeedRequest
 from orderbook.server.feeds.audit import Change, GroupChanges, member_changes
@@ -55,7 +55,7 @@ class FeedOptions(NamedTuple):
     retained_bytes: int = 256 << 20
     mark_every: float = 0.5  # between two MARK frames
     leaderless: float = 5.0  # disconnect subscribers when there was no leader for this time
-    slice: float = 0.005  # time per loop iteration for serving subscribers that are behind
+    slice: float = 0.005  # for serving subscribers that are behind, before other work goes first
     live_slice: float = 0.015  # for a round; live subscribers that are not served in this time are behind
     ahead_bytes: int = 1 << 20  # a subscriber gets nothing more while so much is queued for it
     book_ahead_bytes: int = 32 << 10  # the same for the book; changes that are not queued yet can be summed
@@ -129,6 +129,7 @@ class Feeds:
         self._behind: dict[Subscription, None] = {}  # in the order in which they are served
         self._is_scheduled = False
         self._pause: Timer | None = None  # until the next round
+        self._rest: Timer | None = None  # until the next slice for those that are behind
         self._room_check: Timer | None = None
         self._marking: Timer | None = None
         self._led_at = runtime.monotonic()
@@ -157,7 +158,7 @@ class Feeds:
                 "not_offered",
                 f"the state machine {self._group.machine.signature!r} has only events, for admins and auditors",
             )
-        if request.pair is not None and self.is_book and request.pair not in self._pairs():
+        if request.pair is not None and self.is_book and self._group.machine.query(TopOfBook(request.pair)) is None:
             if not replica.is_readable:  # the rest of its log may define the pair
                 raise Unavailable("not_online")
             raise FeedNotFound("unknown_pair", f"this group has no pair {request.pair}")
@@ -205,10 +206,10 @@ class Feeds:
             self._marking.cancel()
             self._marking = None
             self._clear_caches()
-            for timer in (self._room_check, self._pause):
+            for timer in (self._room_check, self._pause, self._rest):
                 if timer is not None:
                     timer.cancel()
-            self._room_check = self._pause = None
+            self._room_check = self._pause = self._rest = None
 
     def subscribers(self) -> list[SubscriberStatistics]:
         last = self.recent.last
@@ -313,7 +314,7 @@ class Feeds:
             pause = min((self._runtime.monotonic() - began) * PAUSE_FACTOR, MAX_PAUSE_SECONDS)
             if pause and self._marking is not None and events < MANY_EVENTS:
                 self._pause = self._runtime.call_later(pause, self._end_pause)
-        if self._behind:
+        if self._behind and self._rest is None:
             self._serve_behind()
 
     def _serve_live(self) -> None:
@@ -331,15 +332,16 @@ class Feeds:
 
     def _serve_behind(self) -> None:
         """Serve the subscribers that are behind in turn, until the time slice is over."""
-        until = self._runtime.monotonic() + self.options.slice
+        began = self._runtime.monotonic()
+        until = began + self.options.slice
         for subscription in list(self._behind):
             self._send_missing(subscription, until)
             if subscription in self._behind:
                 del self._behind[subscription]
                 is_live = subscription.position == (self._live_at + 1, 0) and subscription.draft is None
                 (self._live if is_live else self._behind)[subscription] = None
-            if self._runtime.monotonic() > until:
-                self._schedule()
+            if (now := self._runtime.monotonic()) > until:
+                self._rest = self._runtime.call_later(now - began, self._end_rest)
                 break
 
     def _send_missing(self, subscription: Subscription, until: float) -> None:
@@ -387,6 +389,10 @@ class Feeds:
 
     def _end_pause(self) -> None:
         self._pause = None
+        self._schedule()
+
+    def _end_rest(self) -> None:
+        self._rest = None
         self._schedule()
 
     def _check_room(self) -> None:
@@ -453,9 +459,6 @@ class Feeds:
             if key not in packets:
                 packets[key] = Packet([encode_feed_frame(FeedFrameKind.MARK, position[0], text=text)], position, text)
             self._send(subscription, packets[key])
-
-    def _pairs(self) -> Sequence[str]:
-        return [pair.pair for pair in self._group.machine.query(Pairs())]
 
 
 class _FillSpans:

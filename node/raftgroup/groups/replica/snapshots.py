@@ -3,7 +3,7 @@
 A forked child writes a point-in-time copy of the state while the member keeps running. When the snapshot is durable,
 the log before it is removed, except for a tail for slow followers. After a snapshot transfer, the entries that follow
 the snapshot are kept until the receiver has caught up, but for at most two newer snapshots. Entries that are not
-archived yet are kept as well, up to a limit.
+archived yet are kept as well, up to a limit. The child also checks the invariants of a machine that has any.
 
 To install a snapshot, the member reads the file on a worker thread. Then it builds the new state in slices, so that it
 can answer heartbeats meanwhile.
@@ -13,7 +13,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import Protocol
+from mmap import mmap
+from typing import NamedTuple, Protocol
+
+import msgpack
 
 from raftgroup.groups.frames import FrameKind, Transport
 from raftgroup.groups.options import ReplicaOptions
@@ -27,15 +30,24 @@ from raftgroup.raft import (
 )
 from raftgroup.runtime import Runtime, Worker, run_forked, run_on
 from raftgroup.sessions.errors import Unavailable
-from raftgroup.state_machine import ByteStateMachine
+from raftgroup.state_machine import ByteStateMachine, HasInvariants
 from raftgroup.storage import SnapshotInfo, StorageError, Store
 
 HELD_SNAPSHOTS = 2
 FREED_PER_TICK = 2_000  # entries of the log; all of them at once would block the event loop for about 50 ms
 RESEND_SECONDS = 1.0
 GIVE_UP_SECONDS = 20.0
+MAX_VIOLATIONS, VIOLATION_CHARACTERS = 100, 1000  # of a check of the invariants
+_RESULT_BYTES = 5 * MAX_VIOLATIONS * VIOLATION_CHARACTERS  # a character has up to four bytes
 
 SendChunk = Callable[[int, SnapshotInfo, int, bytes], None]  # receiver, snapshot, offset, data
+
+
+class InvariantCheck(NamedTuple):
+    """The first ``MAX_VIOLATIONS`` violations in the state at a log index."""
+
+    log_index: int
+    violations: list[str]
 
 
 class SnapshotOwner(Protocol):
@@ -95,6 +107,7 @@ class Snapshots:
         self.taken = 0  # statistics
         self.failed = 0
         self.last_seconds = 0.0  # duration of the last one that was written here
+        self.last_check = InvariantCheck(0, [])  # the index is 0 before the first one
         self.child = asyncio.Lock()  # for any forked child that reads the whole state, because each copies its memory
         self._runtime = runtime
         self._store = store
@@ -202,7 +215,7 @@ class Snapshots:
             writer.commit()
 
         try:
-            await run_forked(self._runtime, write)
+            await self._run_child(write)
         except Exception as error:
             if not self._stopped:  # otherwise the file is removed when the directory is opened again
                 await self._remove_unfinished(writer.abort, error)
@@ -211,6 +224,34 @@ class Snapshots:
             return None
         info = await run_on(self._worker, lambda: self._store.snapshot_committed(meta.index))
         return None if self._is_stopped() else info
+
+    async def check_invariants(self, min_index: int) -> InvariantCheck:
+        """Return the last check of the invariants. If it is from before ``min_index``, check the present state first.
+
+        That needs a fork, which blocks the event loop as long as for a snapshot. Raises Unavailable.
+        """
+        if self.last_check.log_index < min_index:
+            async with self.child:
+                await self._owner.between_entries()
+                if self._stopped or self._installing is not None:
+                    raise Unavailable("stopped" if self._stopped else "restoring")
+                if self.last_check.log_index < min_index:  # otherwise the previous child has made the check
+                    await self._run_child(lambda: None)
+        return self.last_check
+
+    async def _run_child(self, job: Callable[[], None]) -> None:
+        """In a forked child, check the invariants of the present state and run ``job``."""
+        index, machine = self._owner.state.index, self._owner.state.machine
+        with mmap(-1, _RESULT_BYTES) as result:  # shared with the child
+
+            def run() -> None:
+                violations = machine.broken_invariants() if isinstance(machine, HasInvariants) else []
+                result.write(msgpack.packb([text[:VIOLATION_CHARACTERS] for text in violations[:MAX_VIOLATIONS]]))
+                job()
+
+            await run_forked(self._runtime, run)
+            result.seek(0)
+            self.last_check = InvariantCheck(index, msgpack.Unpacker(result).unpack())
 
     async def _remove_unfinished(self, abort: Callable[[], None], error: Exception) -> None:
         try:

@@ -23,10 +23,13 @@ from orderbook.addons.binance.time_units import in_microseconds
 from orderbook.addons.binance.websocket_api import ApiConnection
 from orderbook.addons.gateway.access import TIMEOUT_SECONDS
 from orderbook.addons.gateway.keys import Keys
-from orderbook.book import Command, CommandResult, Discount, FindOrder
+from orderbook.book import Command, CommandResult, Discount, FindOrder, Orders
 from orderbook.book.messages.constants import RESERVED_MS
 from orderbook.book.messages.queries import AccountView
 from orderbook.protocol.candles import DAY, HOUR
+from orderbook.server.api.http.calls import document_of
+from orderbook.server.api.http.scheduler import RequestScheduler
+from raftgroup.asyncio_runtime import AsyncioRuntime
 from raftgroup.sessions.errors import Unavailable
 from support.book.market import Market
 from support.gateway.spot_client import check, key_entry, key_of, signature
@@ -37,20 +40,28 @@ FORMS = ("ACK", "RESULT", "FULL")
 ORDER = "symbol=ETHUSDC&side=BUY&type=LIMIT&timeInForce=GTC&quantity=1&price=100"
 
 
+def page_of_orders(first: int, count: int = 1, *, more: bool) -> dict[str, Any]:
+    """Return an answer of a node to GET /v1/orders."""
+    market = Market()
+    market.buy(first, 1, at=100)
+    order = json.loads(json.dumps(document_of(market.find(first))))
+    return {"orders": [order | {"id": id, "arrival": id} for id in range(first, first + count)], "more": more}
+
+
 class Api:
     """Both APIs in front of a group that has an open order, no trades, and executes nothing."""
 
     def __init__(self) -> None:
         self.execute = AsyncMock(side_effect=Unavailable("no_leader"))
         self.venue = Mock(runtime=Mock(wall_ms=lambda: NOW, monotonic=lambda: 0), symbols=SYMBOLS)
-        self.venue.strangers.turn = AsyncMock()
+        self.venue.strangers = RequestScheduler(AsyncioRuntime(pytest.fail))
         self.venue.history = AsyncMock(return_value=[])
         self.venue.read = AsyncMock(return_value=AccountView("alice", [], Discount(0, 0)))
         self.venue.log_time_ms = AsyncMock(return_value=NOW)
         no_trades = {"start_ms": 0, "time_ms": NOW, "gaps": 0, "statistics": []}
         self.venue.ask_history = AsyncMock(side_effect=lambda _table, window, _reader: no_trades | window)
         self.venue.stream.execute = lambda _trader, command, *_times: self.execute(command)
-        self.venue.client.return_value = AsyncMock(query=AsyncMock(return_value=[Mock(id=1)]))
+        self.venue.client.return_value = AsyncMock(request=AsyncMock(return_value=page_of_orders(1, more=False)))
         market = Mock(live_books=AsyncMock(return_value=Mock(best=lambda _symbol: "0000")))
         self.dispatcher = Dispatcher(self.venue, market, 1000, 100, CollectorRegistry())
         self.dispatcher.keys = Keys(key_entry("alice"))
@@ -64,8 +75,12 @@ class Api:
             market.do(command)
             return CommandResult(market.events)
 
+        async def list_orders(_method: str, _path: str, wanted: dict[str, Any]) -> dict[str, Any]:
+            orders = market.machine.query(Orders(wanted["trader"], wanted["pair"]))
+            return {"orders": json.loads(json.dumps([*map(document_of, orders)])), "more": False}
+
         self.venue.stream.execute = execute
-        self.venue.client.return_value = Mock(query=AsyncMock(side_effect=market.machine.query))
+        self.venue.client.return_value = Mock(query=AsyncMock(side_effect=market.machine.query), request=list_orders)
         return market
 
     async def __call__(self, route: str, query: str = "", form: str = "", **headers: str) -> Any:
@@ -98,6 +113,15 @@ def signed(query: str, timestamp: int = NOW) -> str:
 async def test_the_signature_of_an_order_is_useless_at_other_endpoints(api: Api, route: str) -> None:
     assert (await api(route, signed(ORDER)))["code"] == -1104
     api.execute.assert_not_awaited()
+
+
+async def test_many_open_orders_are_read_in_pages_and_converted_in_turns(api: Api) -> None:
+    request = api.venue.client().request
+    request.side_effect = [page_of_orders(1, 1000, more=True), page_of_orders(1001, more=False)]
+    api.venue.strangers.turn = AsyncMock()
+    assert [order["orderId"] for order in await api("GET openOrders", signed("recvWindow=9"))] == [*range(1, 1002)]
+    assert request.await_args.args[2]["after"] == "1000,1000"
+    assert api.venue.strangers.turn.await_count == 20
 
 
 async def test_each_endpoint_with_commissions_shows_the_rates_after_the_discount(api: Api) -> None:

@@ -157,7 +157,8 @@ async def test_a_gateway_that_is_cut_off_serves_no_old_book(lost: str) -> None:
     feed = MagicMock(live=True, buffered=0, token=ResumeToken(bytes(16), (1, 0)))
     feed.__aenter__.return_value, feed.__anext__ = feed, AsyncMock(side_effect=asyncio.Event().wait)
     runtime = Mock(monotonic=clock, wall_ms=lambda: int(clock() * 1000))
-    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, timeout=0.2, strangers=Mock(turn=AsyncMock()))
+    venue = AsyncMock(runtime=runtime, symbols=SYMBOLS, timeout=0.2)
+    venue.strangers = Mock(turn=AsyncMock(), collect=AsyncMock(side_effect=lambda _name, rows: list(rows)))
     venue.client = Mock(return_value=AsyncMock(open_feed=Mock(return_value=feed)))
     status = venue.client().request.return_value = {"index": 0}
     market = Market(venue)

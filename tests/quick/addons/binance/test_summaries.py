@@ -47,6 +47,7 @@ async def test_a_kline_closes_when_log_time_has_passed_its_end() -> None:
 )
 async def test_a_stream_of_statistics_reads_only_its_window(name: str, event: str, minutes: int) -> None:
     socket, venue, market = Mock(), AsyncMock(symbols=SYMBOLS), AsyncMock(streams=Streams())
+    venue.strangers.collect.side_effect = lambda _name, rows: list(rows)
     venue.ask_history.return_value = {"start_ms": 3000, "time_ms": 7000, "gaps": 0, "statistics": []}
     market.live_books.return_value = Books(Streams(), Depth(), 0)
     market.streams.subscribe(name, Subscriber(socket))
@@ -71,6 +72,7 @@ async def test_a_round_has_one_strong_read_unless_a_weak_answer_is_older() -> No
 
 async def test_klines_in_a_gap_are_left_out() -> None:
     call = Mock(parameters=Parameters({"interval": "1s"}), symbol=lambda: SYMBOL, page=dict)
+    call.rows = AsyncMock(side_effect=list)
     call.venue = AsyncMock(runtime=Mock(wall_ms=lambda: DAY))
     call.venue.history.return_value = [candle(0, complete=False), candle(1000)]
     assert [row[0] for row in await market_data.klines(call)] == [1000]
@@ -81,6 +83,7 @@ async def test_klines_in_a_gap_are_left_out() -> None:
 
 async def test_a_ticker_after_a_gap_has_the_last_price_of_the_group() -> None:
     venue, market = AsyncMock(), AsyncMock()
+    venue.strangers.collect.side_effect = lambda _name, rows: list(rows)
     venue.ask_history.return_value = {"start_ms": 3000, "time_ms": 7000, "gaps": 1, "statistics": []}
     venue.read_pairs.return_value = {SYMBOL.pair: SYMBOL.settings._replace(last_price=28)}
     market.live_books.return_value = Books(Streams(), Depth(), 0)

@@ -2,6 +2,8 @@
 
 import json
 from dataclasses import asdict, replace
+from itertools import count
+from random import Random
 from typing import Any
 
 import pytest
@@ -19,7 +21,7 @@ from orderbook.book import (
     TimeInForce,
     TopOfBook,
 )
-from orderbook.book.messages.queries import BookView, KeptFills, PairView
+from orderbook.book.messages.queries import BookView, KeptFills, OrderScan, PairView
 from support.book.market import PAIR, Market
 
 
@@ -139,6 +141,43 @@ def test_dropped_fills_are_reported_as_a_gap() -> None:
         assert not gap(market, None, pair)
     assert not gap(market, (0, 0), "BTC/USDC")
     assert [event[3] for _, _, event in market.machine.query(KeptFills(PAIR, sequences[2])).fills] == [13]
+
+
+@pytest.mark.parametrize(("newest_first", "expected"), [(False, [10]), (True, [13, 12])])
+def test_fills_that_are_read_while_the_book_changes_are_consecutive(newest_first: bool, expected: list[int]) -> None:
+    market = Market(PairSpec(PAIR, fills_kept=4))
+    market.buy(1, 10, at=300)
+    for id in range(9, 14):
+        market.sell(id, 1, at=300)
+    view = market.machine.query(KeptFills(PAIR, newest_first=newest_first))
+    first = next(view.fills)
+    market.sell(14, 1, at=300)
+    market.sell(15, 1, at=300)
+    assert ([event[3] for _, _, event in (first, *view.fills)], view.total) == (expected, 4)
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_scan_returns_the_orders_of_its_last_step(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("orderbook.book.reads.lists.STEPS", 2)
+    market, random = Market(PAIR, "BTC/USDC"), Random(seed)
+    for id in range(1, 21):
+        market.buy(id, 10, at=100 + id, pair=random.choice([PAIR, "BTC/USDC"]))
+    after = random.choice([None, (3, market.find(3).arrival), (999, market.find(5).arrival)])
+    query = Orders("bob", random.choice([None, PAIR]), random.choice([None, 4]), after)
+    answer, ids = market.machine.query(OrderScan(query)), count(21)
+    assert isinstance(answer, OrderScan)
+    while isinstance(answer, OrderScan):
+        match random.randrange(8):
+            case 0:
+                market.cancel(random.randint(1, 20))
+            case 1:
+                market.amend(random.randint(1, 20), price=random.randint(50, 99))
+            case 2:
+                market.cancel(random.randint(1, 20), 1)
+            case 3:
+                market.buy(next(ids), 10, at=100)
+        answer = market.machine.query(answer)
+    assert answer == market.machine.query(query)
 
 
 def test_fills_of_one_entry_have_no_gap_between_them() -> None:

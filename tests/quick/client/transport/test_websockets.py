@@ -16,6 +16,7 @@ from orderbook.client.transport.websockets import WebSocketFeedSource
 from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL, FeedKind, unpack_feed_frame
 from orderbook.protocol.market_data import ResumeToken, SubscriptionRejected
 from orderbook.server.api.http.access import Grant, OpenAccess
+from orderbook.server.api.http.scheduler import RequestScheduler
 from orderbook.server.api.streams.feeds import add_stream_routes
 from orderbook.server.api.streams.websockets import ClientSockets
 from orderbook.server.feeds.publisher import FeedOptions
@@ -42,7 +43,9 @@ class Site:
         self.node = node
         self.url = ""
         application = web.Application()
-        add_stream_routes(application, runtime, node.feeds, ClientSockets(runtime, NamedInTheHeader()))
+        add_stream_routes(
+            application, runtime, node.feeds, ClientSockets(runtime, NamedInTheHeader()), RequestScheduler(runtime)
+        )
         self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=0.1)
 
     async def start(self) -> None:

@@ -36,7 +36,7 @@ class Scene:
         self.store = Mock(Store, snapshots=lambda: self.files, snapshot_committed=self._committed)
         self.store.receive_snapshot.side_effect = lambda offer, offset, data: offset + len(data)
         options = ReplicaOptions(snapshot_entries=100, tail_entries=5, snapshot_chunk_bytes=4)
-        state = Mock(index=0, upgrade_index=0, self_checking=None, snapshot=lambda: [b"state"])
+        state = Mock(index=0, upgrade_index=0, self_checking=None, machine=object(), snapshot=lambda: [b"state"])
         self.owner = Mock(node=self.node, state=state, options=options)
         self.owner.between_entries = AsyncMock()
         self.send = self.owner.transport.send

@@ -224,11 +224,25 @@ async def test_the_json_stream_accepts_linked_orders_timers_and_client_order_ids
     assert (placed["order_id"], placed["stop_order_id"]) == (4, placed["events"][0]["order_id"])
 
 
-async def test_invariants_that_hold_are_not_checked_by_the_node_itself(venue: Venue, monkeypatch) -> None:
-    checks = []
-    monkeypatch.setattr("orderbook.book.reads.queries.broken_invariants", checks.append)
-    assert (await venue.call("root", "GET invariants"))["violations"] == []
-    assert checks == []
+async def test_a_snapshot_checks_the_invariants_and_a_weak_read_needs_no_fork(venue: Venue, monkeypatch) -> None:
+    first = await venue.call("olga", "GET invariants?consistency=weak")
+    assert first == {"index": venue.group.state.index, "violations": []}
+    await venue.call("alice", "POST orders", ASK, 201)
+    venue.group.machine._book.ledger.assets["ETH"].supply += 1
+    assert await venue.call("olga", "GET invariants?consistency=weak") == first
+    index = (await venue.call("root", "POST snapshot"))["index"]
+    monkeypatch.setattr(venue.group.setup.runtime, "fork", None)
+    monkeypatch.setattr("orderbook.book.machine.broken_invariants", None)
+    violation = f"the balances of ETH are {RICH}, but its supply is {RICH + 1}"
+    assert await venue.call("olga", "GET invariants?consistency=weak") == {"index": index, "violations": [violation]}
+
+
+async def test_a_strong_read_checks_the_invariants_of_the_present_state(venue: Venue) -> None:
+    assert (await venue.call("olga", "GET invariants"))["violations"] == []
+    placed = await venue.call("alice", "POST orders", ASK, 201)
+    venue.group.machine._book.ledger.assets["ETH"].supply += 1
+    checked = await venue.call("olga", "GET invariants")
+    assert (checked["index"], len(checked["violations"])) == (placed["index"], 1)
 
 
 async def test_the_children_for_invariants_and_for_a_snapshot_do_not_run_together(venue: Venue, monkeypatch) -> None:
@@ -264,8 +278,10 @@ async def test_status_fails_if_an_invariant_is_broken(venue: Venue) -> None:
         result = await asyncio.to_thread(run, "status", "--timeout", SECONDS, *options)
         return result.exit_code, result.stdout.splitlines()[-1].split(": ")[1]
 
-    assert await status("root") == (0, "all hold")
+    assert await status("root") == (0, f"all hold (checked at index {venue.group.state.index})")
     venue.group.machine._book.ledger.assets["ETH"].supply += 1
+    await venue.call("alice", "POST orders", ASK, 201)
+    await venue.call("root", "POST snapshot")
     assert await status("root") == (1, "BROKEN")
     assert await status("eve") == (0, "not checked")
 

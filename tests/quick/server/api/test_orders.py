@@ -46,6 +46,12 @@ async def test_a_client_whose_requests_fill_its_share_can_cancel(http: CheckedCl
         await http.call("DELETE", "/v1/orders/1")
 
 
+async def test_an_answer_has_at_most_1000_open_orders(http: CheckedClient) -> None:
+    await http.client.post("/v1/orders", json=[order(id) for id in range(1, 1002)])
+    answer = await (await http.client.get("/v1/orders?trader=alice&limit=10000")).json()
+    assert ([each["id"] for each in answer["orders"]], answer["more"]) == ([*range(1, 1001)], True)
+
+
 async def test_the_response_to_a_crossing_order_contains_its_fills(http: CheckedClient) -> None:
     await http.call("POST", "/v1/orders", order(1, "ask", 100, 4), 201)
     await http.call("POST", "/v1/orders", order(2, "ask", 101, 4), 201)

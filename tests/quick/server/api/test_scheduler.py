@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, cast
 
 import pytest
 
-from orderbook.server.api.http.scheduler import RequestScheduler
+from orderbook.server.api.http.scheduler import STEP_ROWS, RequestScheduler
 from raftgroup.runtime import Runtime
 from raftgroup.sessions.errors import Unavailable
 from support.groups.virtual_runtime import VirtualRuntime
@@ -34,12 +34,14 @@ class World:
     def call_later(self, delay: float, callback: Callable[[], object]) -> None:
         self.timers.append((self.now + delay, callback))
 
-    def ask(self, principal: str, seconds: float, times: int = 1, *, small: bool = False) -> None:
+    def ask(
+        self, principal: str, seconds: float, times: int = 1, *, small: bool = False, is_read: bool = False
+    ) -> None:
         async def request() -> None:
             self.scheduler.enter(principal)
             try:
                 if not (small and self.scheduler.start_at_once()):
-                    await self.scheduler.turn(principal)
+                    await self.scheduler.turn(principal, is_read=is_read)
                 self.order.append(principal)
                 self.now += seconds
             finally:
@@ -93,6 +95,15 @@ async def test_long_requests_use_half_of_the_time_at_most(world: World) -> None:
     assert world.now < at + 0.001, "short requests don't wait"
 
 
+@pytest.mark.parametrize(("is_read", "least", "most"), [(True, 1.9, 2.0), (False, 0.99, 1.01)])
+async def test_even_short_reads_use_half_of_the_time_at_most(
+    world: World, is_read: bool, least: float, most: float
+) -> None:
+    world.ask("olga", 0.0003, 200, is_read=is_read)
+    await world.answered(200)
+    assert least <= world.now / (0.0003 * 200) <= most
+
+
 async def test_the_requests_of_a_principal_are_limited(world: World) -> None:
     world.ask("mallory", 0.0, 751)
     world.ask("alice", 0.0)
@@ -133,6 +144,30 @@ async def test_a_flood_of_small_commands_does_not_delay_another_principal(world:
     world.ask("alice", 0.0003, small=True)
     await world.answered(401)
     assert world.order.index("alice") <= 5
+
+
+async def test_another_principal_gets_turns_between_the_steps_of_long_lists(world: World) -> None:
+    def rows() -> Iterator[int]:
+        for number in range(1050):
+            world.now += 0.00002
+            world.order.append("mallory")
+            yield number
+
+    async def read() -> list[int]:
+        await world.scheduler.turn("mallory")
+        return await world.scheduler.collect("mallory", rows())
+
+    lists = [asyncio.create_task(read()) for _ in range(8)]
+    await world.answered(1000)
+    world.order.clear()
+    world.ask("alice", 0.0001)
+    while not all(task.done() for task in lists):
+        await asyncio.sleep(0)
+        if world.timers:
+            world.now, callback = world.timers.pop(0)
+            callback()
+    assert world.order.index("alice") <= STEP_ROWS
+    assert [task.result() for task in lists] == [list(range(1050))] * 8
 
 
 def test_many_principals_together_skip_a_limited_number_of_turns() -> None:

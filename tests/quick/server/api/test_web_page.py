@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import gzip
 import re
 from collections.abc import AsyncIterator
@@ -31,7 +32,7 @@ Client = TestClient[web.Request, web.Application]
 async def page() -> AsyncIterator[Client]:
     """A server with the page only, which needs neither a group nor a token."""
     application = web.Application()
-    add_page_routes(application, NODES)
+    add_page_routes(application, NODES, lambda: asyncio.sleep(0))
     client = TestClient(TestServer(application))
     await client.start_server()
     yield client

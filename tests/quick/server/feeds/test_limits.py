@@ -45,6 +45,24 @@ def test_no_pause_follows_a_round_of_2000_events(node, events, received):
     assert len(reader_after_a_round(node, 0.005, events).rows()) == received
 
 
+def test_subscribers_that_are_behind_rest_as_long_as_their_slice_took(node, monkeypatch):
+    monkeypatch.setattr("orderbook.server.feeds.packets.EXCERPT_EVENTS", 1)
+    for _ in range(3):
+        node.do(ask(None, 300))
+    send, began = node.feeds._send, []
+
+    def send_slowly(subscription, packet):
+        if packet.next != subscription.position:
+            began.append(node.runtime.now)
+            node.runtime.now += 0.01
+        return send(subscription, packet)
+
+    monkeypatch.setattr(node.feeds, "_send", send_slowly)
+    reader = node.listen(start=(2, 0))
+    assert node.runtime.advance_until(lambda: len(reader.rows()) == 3, 1)
+    assert began == pytest.approx([0, 0.02, 0.04])
+
+
 @pytest.mark.parametrize(("kind", "limit"), [(FeedKind.EVENTS, MIB), (FeedKind.BOOK, 32 << 10)])
 def test_a_subscriber_gets_more_when_its_queue_has_shrunk_to_the_limit(node, kind, limit):
     reader = node.listen(kind)

@@ -379,6 +379,7 @@ def test_subscribers_that_are_behind_are_served_in_turn(node, monkeypatch):
     readers = [node.listen(start=(2, 0)) for _ in range(3)]
     slices = 0
     while not all(reader.live for reader in node.feeds.subscribers()):
+        node.feeds._end_rest()
         node.feeds._serve()
         slices += 1
         sent = [len(reader.rows()) for reader in readers]

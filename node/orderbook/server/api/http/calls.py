@@ -2,22 +2,26 @@
 
 ``@route`` connects a path to a handler. The handler receives a ``Call``, which has validated parameters and methods to
 query the group and to execute commands. It returns a ``Response``, or raises ``ApiError`` or a ``GroupError``.
+
+A handler must not block the event loop, because all orders wait meanwhile. So it reads with ``Call.ask``, uses only
+queries whose work is bounded, and converts a list with ``Call.rows``. tests/quick/server/api/test_steps.py checks this.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from hashlib import blake2b
 from types import NoneType
 from typing import Any, Generic, NamedTuple, TypeVar, cast, get_args, get_type_hints
 
 import msgpack
-from msgspec import Raw, Struct, field
+from msgspec import Raw, Struct
+from msgspec.json import encode
 from pydantic import BaseModel
 
-from orderbook.book import EventKind, TopOfBook, to_json, typed
+from orderbook.book import EventKind, MemoryUsed, TopOfBook, to_json, typed
 from orderbook.book.messages.events import Rejected
 from orderbook.book.messages.field_types import amounts_of, fields_of
 from orderbook.book.messages.raw_events import KIND, OFFSET
@@ -39,7 +43,7 @@ INDEX_HEADER = "Orderbook-Index"
 REPLAYED_HEADER = "Idempotent-Replayed"
 NO_ACCOUNTS, NO_PAIR = "The group has no accounts.", "The pair is not defined."  # for ``Route.missing``
 MAX_EVENTS = 10_000
-FEW_COMMANDS = 32  # the response to more takes long to create, so it waits for another turn
+FEW_EVENTS = 64  # the response to more takes long to create, so it waits for another turn
 # A command can cause any number of these.
 _UNBOUNDED = (EventKind.FILL, EventKind.CANCELLED, EventKind.EXPIRED, EventKind.REPORT, EventKind.CONTINUED)
 _OK = Outcome.OK  # a lookup in an enum is slow
@@ -60,7 +64,6 @@ class NodeParts(Struct, frozen=True):
     archiver: Archiver | None
     history: HistoryLink | None
     nodes: tuple[str, ...]  # the URLs at which clients reach the nodes of the group; empty if not configured
-    checking_invariants: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
 class Response(Struct, frozen=True):
@@ -119,9 +122,31 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
     # --- reading ------------------------------------------------------------------------------------------------------
 
     async def ask(self, query: Any, parameters: ReadQuery) -> QueryResult:
-        """Query the state machine with the consistency that the request asks for."""
-        consistency = Consistency(parameters.consistency)
-        return await self.group.query(query, consistency, min_index=parameters.min_index or 0)
+        """Query the state machine with the consistency that the request asks for, in a turn of the principal."""
+        consistency, min_index = Consistency(parameters.consistency), parameters.min_index or 0
+        if consistency is Consistency.STRONG:  # this query costs nothing, and only waits for the leader
+            _, min_index = await self.group.query(MemoryUsed(), consistency)
+        elif min_index:
+            await self.group.query(MemoryUsed(), consistency, min_index=min_index)
+        return await self.ask_again(query, min_index)
+
+    async def ask_again(self, query: Any, index: int) -> QueryResult:
+        """Wait for another turn, and query the state at ``index`` or later. This node must have applied that index."""
+        scheduler, name = self.node.scheduler, self.principal.name
+        await scheduler.turn(name, is_read=True)
+        while (state := self.group.state) is not None and state.is_within_entry:
+            await self.group.between_entries()  # all reads that wait here continue together, and outside of a turn
+            if scheduler.skip(name):  # a turn might never fall between two entries
+                break
+            await scheduler.turn(name, is_read=True)
+        return await self.group.query(query, Consistency.WEAK, min_index=index)
+
+    async def rows(self, documents: Iterable[Any]) -> list[Raw]:
+        """Encode the documents of a list as JSON, in steps. Pass a generator, so that they are created in steps too.
+
+        The state of the group can change meanwhile, so read all else from it before.
+        """
+        return await self.node.scheduler.collect(self.principal.name, map(Raw, map(encode, documents)))
 
     def check_pair(self, name: str | None, index: int) -> None:
         """Raise ApiError if ``name`` is a pair that was not defined at ``index``."""
@@ -152,7 +177,7 @@ class Call(Struct, Generic[P, Q, B], frozen=True):
             entry_type = EntryType.KEYED_COMMANDS
             body = msgpack.packb([self.key, blake2b(body, digest_size=32).digest(), body])
         result = await self.submit(entry_type, body, count, urgent)
-        if count > FEW_COMMANDS:
+        if len(result.events) - result.start > FEW_EVENTS:
             await self.node.scheduler.turn(self.principal.name)
         return self._outcomes(result, count)
 

@@ -11,7 +11,6 @@ from pydantic import BeforeValidator, Field
 from orderbook.book import (
     Assets,
     Balances,
-    BrokenInvariants,
     FindTransfer,
     Limits,
     Withdrawals,
@@ -24,18 +23,16 @@ from orderbook.protocol.strict import whole_number
 from orderbook.server.api.http.calls import INDEX_HEADER, NO_ACCOUNTS, Call, Response, document_of, read_at, route
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, FRONTENDS
-from raftgroup.asyncio_runtime import ForkedJobFailed
 from raftgroup.lowlevel.client import Unavailable
 from raftgroup.lowlevel.member import GroupMember, QueryResult
 from raftgroup.roles import Role
-from raftgroup.runtime import run_forked
 
 MAX_WAIT_MS = 10_000
 
 
 class WithdrawalsQuery(ReadQuery):
     trader: Annotated[f.Name | None, Field(description="by default all; a trader gets only its own")] = None
-    limit: f.QueryLimit = 1000
+    limit: f.QueryPage = 1000
     after: f.QuerySequence | None = None
 
 
@@ -59,8 +56,9 @@ async def list_withdrawals(call: Call[NoParameters, WithdrawalsQuery, None]) -> 
     trader = call.trader(wanted.trader) if call.principal.role is Role.WRITER else wanted.trader or ""
     index, _, ordinal = (wanted.after or "0,0").partition(",")
     found, read_index = await ask_accounts(call, Withdrawals(trader, wanted.limit + 1, (int(index), int(ordinal))))
-    rows = [withdrawal_document(each, call.group.safe_index) for each in found[: wanted.limit]]
-    return read_at(read_index, incarnation=call.incarnation, withdrawals=rows, more=len(found) > wanted.limit)
+    incarnation, safe_index = call.incarnation, call.group.safe_index
+    rows = await call.rows(withdrawal_document(each, safe_index) for each in found[: wanted.limit])
+    return read_at(read_index, incarnation=incarnation, withdrawals=rows, more=len(found) > wanted.limit)
 
 
 @route("GET /v1/transfer", AUDITORS | FRONTENDS, responses.TransferResponse, missing=NO_ACCOUNTS)
@@ -79,38 +77,29 @@ async def get_transfer(call: Call[NoParameters, TransferQuery, None]) -> Respons
 async def list_assets(call: Call[NoParameters, ReadQuery, None]) -> Response:
     """List all assets and their supply."""
     assets, index = await ask_accounts(call, Assets())
-    return read_at(index, assets=list(map(document_of, assets)))
+    return read_at(index, assets=await call.rows(map(document_of, assets)))
 
 
 @route("GET /v1/balances", ACCOUNT_READERS, responses.BalancesResponse, missing=NO_ACCOUNTS)
 async def get_balances(call: Call[NoParameters, TraderQuery, None]) -> Response:
     """Get the balances of a trader, and its discount on fees."""
     account, index = await ask_accounts(call, Balances(call.trader(call.query.trader)))
-    balances = list(map(document_of, account.balances))
+    balances = await call.rows(map(document_of, account.balances))
     return read_at(index, trader=account.trader, balances=balances, discount=document_of(account.discount))
 
 
 @route("GET /v1/invariants", AUDITORS, responses.InvariantsResponse, missing=NO_ACCOUNTS)
 async def check_invariants(call: Call[NoParameters, ReadQuery, None]) -> Response:
-    """Check the invariants of accounts; a child process of the node visits all open orders.
+    """Get a check of the invariants of accounts; a weak read returns the last one, which each snapshot renews.
 
-    The child reports only success. If it finds a violation, or fails, the node repeats the check itself.
+    If that check is too old for the consistency, or if there is none yet, the node forks a child for a new one.
     """
-
-    def check() -> None:
-        if call.group.machine.query(BrokenInvariants()):
-            raise ValueError("an invariant is broken")
-
-    await ask_accounts(call, Assets())  # without the lock, because this may wait for a leader or an index
+    _, index = await ask_accounts(call, Assets())
     if (replica := call.group.replica) is None:
         raise Unavailable("not_online")
-    async with call.node.checking_invariants, replica.snapshots.child:  # so a snapshot waits for at most one check
-        _, index = await call.ask(Assets(), ReadQuery(consistency="weak"))
-        with suppress(ForkedJobFailed, OSError):
-            await run_forked(call.group.setup.runtime, check)
-            return read_at(index, violations=[])
-    violations, index = await ask_accounts(call, BrokenInvariants())
-    return read_at(index, violations=violations)
+    min_index = index if call.query.consistency == "strong" else call.query.min_index or 1
+    check = await replica.snapshots.check_invariants(min_index)
+    return read_at(check.log_index, violations=check.violations)
 
 
 async def _wait_until_payable(group: GroupMember, index: int, seconds: float) -> None:

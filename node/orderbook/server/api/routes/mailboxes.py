@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Annotated, Any
 
 from msgspec import Raw
@@ -87,17 +88,15 @@ async def get_items(call: Call[f.NoParameters, ItemsQuery, None]) -> Response:
     if page is None:
         message = f"{query.trader} has no mailbox {query.name}"
         raise ApiError(404, "unknown_mailbox", message, {INDEX_HEADER: str(index)}, index=index)
-    return read_at(index, **page._asdict() | {"items": _documents(page, wanted.start)})
+    return read_at(index, **page._asdict() | {"items": await call.rows(_documents(page, wanted.start))})
 
 
-def _documents(page: MailboxPage, start: int) -> list[dict[str, Any]]:
-    documents = []
+def _documents(page: MailboxPage, start: int) -> Iterator[dict[str, Any]]:
     for number, data in enumerate(page.items, max(start, page.first)):
         item, event, sequence = unpack_item(number, data)
         document = item._asdict()
         document["event"] = event and Raw(event_json(event, *sequence))
-        documents.append(document)
-    return documents
+        yield document
 
 
 @route("GET /v1/mailboxes", ACCOUNT_READERS, MailboxesResponse)
@@ -106,4 +105,4 @@ async def list_mailboxes(call: Call[f.NoParameters, MailboxesQuery, None]) -> Re
     named = call.query.trader
     trader = (named or "") if call.principal.role.reads_everything else call.trader(named)
     found, index = await call.ask(Mailboxes(trader), call.query)
-    return read_at(index, mailboxes=[*map(document_of, found)])
+    return read_at(index, mailboxes=await call.rows(map(document_of, found)))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import Any
 
 from orderbook.book import Assets, Limits, Pairs, TopOfBook, to_json
@@ -49,11 +50,11 @@ async def get_fills(call: Call[NoParameters, FillsQuery, None]) -> Response:
     if query.since is not None:
         after, ordinal = query.since.split(",")
         since = (int(after), int(ordinal))
-    found, at = await call.ask(KeptFills(query.pair, since), query)
+    found, at = await call.ask(KeptFills(query.pair, since, newest_first=since is None), query)
     call.check_pair(query.pair, at)
-    some = found.fills[: query.limit] if since is not None else found.fills[-query.limit :]
-    fills = [_fill(event, (index, ordinal), call.principal) for index, ordinal, event in some]
-    return read_at(at, fills=fills, more=len(found.fills) > len(some), gap=found.gap)
+    some = islice(found.fills, query.limit)
+    fills = await call.rows(_fill(event, (index, ordinal), call.principal) for index, ordinal, event in some)
+    return read_at(at, fills=fills if since else fills[::-1], more=found.total > len(fills), gap=found.gap)
 
 
 @route("GET /v1/pairs", EVERYONE, responses.PairsResponse)
@@ -64,7 +65,7 @@ async def list_pairs(call: Call[NoParameters, ReadQuery, None]) -> Response:
     assets = call.group.machine.query(Assets())
     decimals = {asset.asset: asset.decimals for asset in assets or ()}
     accounts = "none" if assets is None else "spot"
-    documents = [document_of(pair) | {"earlier": list(map(document_of, pair.earlier))} for pair in pairs]
+    documents = await call.rows(document_of(pair) | {"earlier": [*map(document_of, pair.earlier)]} for pair in pairs)
     return read_at(index, halted=halted, accounts=accounts, decimals=decimals, pairs=documents)
 
 

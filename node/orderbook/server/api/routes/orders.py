@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import Annotated, Any, Literal
 
 from msgspec import Meta
@@ -13,15 +14,14 @@ from orderbook.book import (
     CancelOrder,
     EventKind,
     FindOrder,
-    FinishedOrders,
     Order,
     Orders,
-    OrderState,
     PlaceOco,
     Side,
     to_json,
 )
 from orderbook.book.messages.constants import MAX_INTEGER
+from orderbook.book.messages.queries import KeptOrders, OrderScan
 from orderbook.protocol import fields as f
 from orderbook.protocol import responses
 from orderbook.protocol.fields import NoParameters, TraderQuery
@@ -42,7 +42,6 @@ from orderbook.server.api.http.permissions import ACCOUNT_READERS, TRADERS
 from orderbook.server.api.routes.commands import executed
 
 MAX_ORDERS = 4096
-_ORDERS_A_TURN = 1000
 _NO_ORDER = "The order is neither open nor among the finished orders that are kept."
 
 
@@ -62,6 +61,7 @@ class FinishedQuery(TraderQuery):
 
 
 class OrdersQuery(FinishedQuery):
+    limit: f.QueryPage = 1000
     after: f.QueryCursor | None = None
 
 
@@ -139,19 +139,23 @@ async def list_orders(call: Call[NoParameters, OrdersQuery, None]) -> Response:
     if query.after is not None:
         id, arrival = (min(int(number), MAX_INTEGER) for number in query.after.split(","))  # ids end there
         after = id, arrival
-    orders_query = Orders(call.trader(query.trader), query.pair, query.limit + 1, after)  # one more, to set ``more``
-    found, index = await call.ask(orders_query, query)
+    scan = OrderScan(Orders(call.trader(query.trader), query.pair, query.limit + 1, after))  # one more, to set ``more``
+    found, index = await call.ask(scan, query)
+    while isinstance(found, OrderScan):
+        found, index = await call.ask_again(found, index)
     call.check_pair(query.pair, index)
-    return read_at(index, orders=await _orders(call, found[: query.limit]), more=len(found) > query.limit)
+    orders = await call.rows(map(document_of, found[: query.limit]))
+    return read_at(index, orders=orders, more=len(found) > query.limit)
 
 
 @route("GET /v1/finished_orders", ACCOUNT_READERS, responses.FinishedOrdersResponse, missing=NO_PAIR)
 async def list_finished_orders(call: Call[NoParameters, FinishedQuery, None]) -> Response:
     """List the last finished orders of a trader."""
     query = call.query
-    found, index = await call.ask(FinishedOrders(call.trader(query.trader), query.pair, query.limit + 1), query)
+    found, index = await call.ask(KeptOrders(call.trader(query.trader), query.pair), query)
     call.check_pair(query.pair, index)
-    return read_at(index, orders=await _orders(call, found[: query.limit]), more=len(found) > query.limit)
+    orders = await call.rows(map(document_of, islice(found, query.limit)))
+    return read_at(index, orders=orders, more=next(found, None) is not None)
 
 
 @route("GET /v1/orders/{id}", ACCOUNT_READERS, responses.OrderResponse, missing=_NO_ORDER)
@@ -220,13 +224,3 @@ def _result(outcomes: Outcomes, number: int) -> dict[str, Any]:
 def _order_id(outcomes: Outcomes, number: int) -> int:
     accepted = outcomes.find(EventKind.ACCEPTED, number)
     return 0 if accepted is None else accepted[2]
-
-
-async def _orders(call: Call[Any, Any, Any], orders: list[OrderState[int]]) -> list[dict[str, Any]]:
-    """Convert a list of orders. Other requests run between the parts of a long one."""
-    documents: list[dict[str, Any]] = []
-    for start in range(0, len(orders), _ORDERS_A_TURN):
-        if start:
-            await call.node.scheduler.turn(call.principal.name)
-        documents += map(document_of, orders[start : start + _ORDERS_A_TURN])
-    return documents

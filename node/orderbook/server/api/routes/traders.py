@@ -16,7 +16,7 @@ from orderbook.server.api.http.calls import NO_ACCOUNTS, NO_PAIR, Call, Response
 from orderbook.server.api.http.errors import ApiError
 from orderbook.server.api.http.permissions import ACCOUNT_READERS, AUDITORS, FRONTENDS
 from orderbook.server.api.routes.accounts import ask_accounts
-from raftgroup.lowlevel.member import Consistency, QueryResult
+from raftgroup.lowlevel.member import QueryResult
 
 _AFTER = "the `next` of the previous page"
 _Next = Annotated[
@@ -97,7 +97,7 @@ async def list_traders(call: Call[f.NoParameters, TradersQuery, None]) -> Respon
     page, index = await _ask(call, query)
     if wanted.asset and wanted.asset not in {each.asset for each in call.group.machine.query(Assets()) or ()}:
         raise ApiError(404, "unknown_asset", f"the asset {wanted.asset} is not defined")
-    return read_at(index, traders=[*map(_trader_document, page.rows)], next=page.next)
+    return read_at(index, traders=await call.rows(map(_trader_document, page.rows)), next=page.next)
 
 
 @route("GET /v1/open_orders", AUDITORS, OpenOrdersResponse, missing=NO_PAIR)
@@ -106,7 +106,7 @@ async def list_open_orders(call: Call[f.NoParameters, OpenOrdersQuery, None]) ->
     wanted = call.query
     page, index = await _ask(call, OpenOrders(wanted.prefix, wanted.pair, wanted.limit, wanted.after or ""))
     call.check_pair(wanted.pair, index)
-    return read_at(index, orders=[*map(document_of, page.rows)], next=page.next)
+    return read_at(index, orders=await call.rows(map(document_of, page.rows)), next=page.next)
 
 
 def _trader_document(row: TraderView) -> dict[str, Any]:
@@ -119,6 +119,5 @@ async def _ask(call: Call[Any, Any, Any], query: Traders | OpenOrders) -> QueryR
     """Return a page. While the book is sorting new names, other requests run between its steps."""
     page, index = await call.ask(query, call.query)
     while page.next == query.after:
-        await call.node.scheduler.turn(call.principal.name)
-        page, index = await call.group.query(query, Consistency.WEAK, min_index=index)
+        page, index = await call.ask_again(query, index)
     return QueryResult(page, index)

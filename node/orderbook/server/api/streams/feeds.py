@@ -23,6 +23,7 @@ from orderbook.protocol.feed_frames import JSON_SUBPROTOCOL, MSGPACK_SUBPROTOCOL
 from orderbook.server.api.http.access import Grant
 from orderbook.server.api.http.errors import RETRY_AFTER
 from orderbook.server.api.http.permissions import AUDITORS, MARKET_READERS, require
+from orderbook.server.api.http.scheduler import RequestScheduler
 from orderbook.server.api.streams.websockets import ClientSockets, WebSocketConnection
 from orderbook.server.feeds.publisher import FeedNotFound, Feeds
 from raftgroup.lowlevel.client import Unavailable
@@ -34,13 +35,15 @@ _SEQUENCE = re.compile(r"([0-9]{1,18}),([0-9]{1,18})")
 _PAIR = re.compile(r"[^/\s]{1,64}/[^/\s]{1,64}")
 
 
-def add_stream_routes(application: web.Application, runtime: Runtime, feeds: Feeds, sockets: ClientSockets) -> None:
+def add_stream_routes(
+    application: web.Application, runtime: Runtime, feeds: Feeds, sockets: ClientSockets, scheduler: RequestScheduler
+) -> None:
     for kind in FeedKind:
-        application.router.add_get(f"/v1/streams/{kind}", _route(kind, runtime, feeds, sockets))
+        application.router.add_get(f"/v1/streams/{kind}", _route(kind, runtime, feeds, sockets, scheduler))
 
 
 def _route(
-    kind: FeedKind, runtime: Runtime, feeds: Feeds, sockets: ClientSockets
+    kind: FeedKind, runtime: Runtime, feeds: Feeds, sockets: ClientSockets, scheduler: RequestScheduler
 ) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     async def serve(request: web.Request) -> web.StreamResponse:
         # A ping would wait behind queued data, and its timeout would disconnect a subscriber that is catching up. TCP
@@ -67,7 +70,7 @@ def _route(
             return _problem(426, "upgrade_required", "this route requires a WebSocket")
         await socket.prepare(request)
         wanted = wanted._replace(text=socket.ws_protocol != MSGPACK_SUBPROTOCOL)
-        await _serve(request, socket, wanted, runtime, feeds, grant, sockets)
+        await _serve(request, socket, wanted, runtime, feeds, grant, sockets, scheduler)
         return socket
 
     return serve
@@ -81,6 +84,7 @@ async def _serve(
     feeds: Feeds,
     grant: Grant,
     sockets: ClientSockets,
+    scheduler: RequestScheduler,
 ) -> None:
     connection = WebSocketConnection(request, socket, grant.name, grant.role)
     writing = runtime.spawn(connection.write(), f"write {wanted.kind} feed")
@@ -89,6 +93,7 @@ async def _serve(
         limit_unsent(request.transport, feeds.options.book_ahead_bytes)
     try:
         with sockets.opened(connection, grant):
+            await scheduler.turn(grant.name, is_read=True)  # a subscription to the book copies its levels
             await feeds.between_entries()
             subscription = feeds.subscribe(connection, wanted)
             async for _message in socket:
