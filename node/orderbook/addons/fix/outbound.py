@@ -159,9 +159,9 @@ class MailboxOutbox(Outbox):
         self._acknowledged = max(self._acknowledged, min(number, self.written))
         self._shorten_backlog(number + 1)
 
-    def acknowledge_written(self) -> None:
-        """Note that the client has read all that this connection has written. That may not include the backlog."""
-        self._acknowledged = self.written
+    def acknowledge_written(self, number: int) -> None:
+        """Note that the client has read what this connection has written up to a number. The backlog may be missing."""
+        self._acknowledged = max(self._acknowledged, number)
 
     def _shorten_backlog(self, next_number: int) -> None:
         self._backlog = range(max(self._backlog.start, next_number), self._backlog.stop)

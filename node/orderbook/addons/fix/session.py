@@ -128,7 +128,7 @@ class Session:
         self._is_testing = False
         self._sync_at = 0.0
         self._day = 0  # of the Logon
-        self._awaits_logout = False  # the client has sent its Logout, and reads until the answer
+        self._before_logout = 0  # the last number that was written when the client's Logout arrived
         self._logout: tuple[float, str] | None = None  # its time and reason
         self._heard_at = self._answered_at = self._advanced_at = clock.monotonic()
 
@@ -165,8 +165,8 @@ class Session:
     def flushed(self) -> None:
         """Note that the socket has taken all results of ``take_bytes``. Only then do their messages count as sent."""
         if self._stored and not self._writer.messages:
-            if self._awaits_logout and self._writer.has_logged_out:
-                self._stored.acknowledge_written()
+            if self._writer.has_logged_out:
+                self._stored.acknowledge_written(self._before_logout)
             self._stored.flushed()
 
     def take_batches(self) -> list[list[Command]]:
@@ -467,8 +467,9 @@ class Session:
         elif message.type == MsgType.RESEND_REQUEST:
             self._resend(message)
         elif message.type == MsgType.LOGOUT:
-            # At the end of its day, QuickFIX sends a Logout and discards its input at once.
-            self._awaits_logout = _day_of(message, self._application.reset_ms) == self._day
+            # A client reads on for a short time after its Logout, except for QuickFIX at the end of its day.
+            if _day_of(message, self._application.reset_ms) == self._day:
+                self._before_logout = self._outbox.written
             self._log_out("logout")
         elif message.type == MsgType.LOGON:
             self._log_out("invalid_message", "a further Logon needs ResetSeqNumFlag")

@@ -124,6 +124,18 @@ def test_a_client_that_resets_at_each_logon_gets_the_reports_that_it_has_not_ack
     assert log_on(venue, 1, RESET).take() == ["A 1"]
 
 
+def test_a_logout_does_not_acknowledge_later_reports(venue: Venue) -> None:
+    """An engine waits only about 2 s for the answer to its Logout, and an election can take longer."""
+    client = log_on(venue, 1, RESET)
+    client.send(order("earlier"))
+    venue.has_leader = False
+    client.send(order("later"))
+    client.send("5")
+    venue.has_leader = True
+    client.settle()
+    assert log_on(venue, 1, RESET).take(97, 11) == ["A 1", "8 2 97=Y 11=later", "4 3"]
+
+
 def test_a_report_that_the_socket_has_not_taken_does_not_count_as_sent(venue: Venue) -> None:
     client = log_on(venue)
     client.send(order("taken"))
