@@ -26,7 +26,7 @@ HUNTED_SEEDS = 50
 @pytest.mark.parametrize("end", [10, pytest.param(200, marks=pytest.mark.long)])
 def test_every_invariant_holds_through_resends_resets_drops_and_recoveries(end: int) -> None:
     counts = sum((run(seed).counts for seed in FIX_SEEDS[1:end]), Counter())
-    reached = ("resent", "garbled", "dropped", "resets", "resets after a Logout", "mailbox_in_use")
+    reached = ("resent", "garbled", "dropped", "resets", "resets after a Logout", "daily resets", "mailbox_in_use")
     assert [what for what in (*reached, "reset_required", "not_attached") if not counts[what]] == []
 
 

@@ -88,14 +88,14 @@ class _Request(NamedTuple):
 class ClientTransport:
     """A ``SessionTransport`` that changes its node after a timeout, a broken connection, and some errors."""
 
-    def __init__(self, runtime: Runtime, channel: FaultyChannel, timeout: float) -> None:
+    def __init__(self, runtime: Runtime, channel: FaultyChannel, timeout: float, first_request: int = 1) -> None:
         self.on_reconnected: Callable[[], None] = lambda: None
         self.timeout = timeout
         self._runtime = runtime
         self._channel = channel
         self._node = ""
         self._refusing: list[str] = []  # nodes that were unavailable in this round
-        self._next = 1
+        self._next = first_request
         self._waiting: dict[int, _Request] = {}
         channel.on_frame = self._on_frame
         channel.on_connected = self._on_connected

@@ -14,12 +14,16 @@ if TYPE_CHECKING:
     from support.simulation.fix.world import FixWorld
 
 LOGON_SECONDS = 9.0
+DAY_MS = 86_400_000
 
 
 class FixClient:
-    """``epoch`` counts its resets. ``stream`` has the reports that it has processed, and what excuses a loss."""
+    """``epoch`` counts its resets. ``stream`` has the reports that it has processed, and what excuses a loss.
 
-    def __init__(self, world: FixWorld, mailbox: Orders, trades: bool) -> None:
+    With ``day_seconds``, its session has a reset time. It then returns to number 1 once, without ResetSeqNumFlag.
+    """
+
+    def __init__(self, world: FixWorld, mailbox: Orders, trades: bool, day_seconds: int = 0) -> None:
         self.mailbox = mailbox
         self.runtime = world.process(mailbox.name)
         self.connection: Connection | None = None
@@ -42,6 +46,22 @@ class FixClient:
         self._decoder = Decoder()
         self._heard_at = self._wrote_at = 0.0
         self.runtime.call_later(self._random.random(), self._act)
+        self._day_end_ms: int | None = None  # until it has reset its numbers
+        if day_seconds:
+            self._day_end_ms = self.runtime.wall_ms() + 1000 * day_seconds
+            mailbox.reset_ms = self._day_end_ms % DAY_MS
+            self._next_out = 1000  # the first Logon of the next day must have a lower number
+
+    def _begin_a_day(self) -> None:
+        self.disconnect()
+        if not self._has_a_logon_on_its_way():
+            self._world.count("daily resets", self.mailbox.name)
+            self._day_end_ms = None
+            self._forget_numbers()
+
+    def _has_a_logon_on_its_way(self) -> bool:
+        """After a reset, such a Logon would belong to neither epoch."""
+        return any(each.is_open and not each.session.is_logged_on for each in self._connections)
 
     def _act(self) -> None:
         random, now = self._random, self.runtime.monotonic()
@@ -51,7 +71,9 @@ class FixClient:
             random.choice((0, 1, 1, 6)) if is_trading and (self.is_logged_on or random.random() < 0.1) else 0
         ):
             self._order()
-        if self.connection is None:
+        if self._day_end_ms is not None and self.runtime.wall_ms() >= self._day_end_ms:
+            self._begin_a_day()
+        elif self.connection is None:
             self._connect()
         elif now - self._heard_at > (3 * self._interval if self.is_logged_on else LOGON_SECONDS):
             self.disconnect()
@@ -92,9 +114,9 @@ class FixClient:
         if not gateway.runtime.alive or self._random.random() < 0.5:
             return
         chance = 0.0 if self._world.is_healed else 0.3 if self._has_logged_out else self._resets
-        if self._must_reset or self._random.random() < chance:
-            if not all(each.session.is_logged_on for each in self._connections):
-                return  # a Logon that is still on its way would belong to neither epoch
+        if self._must_reset or (self.mailbox.reset_ms is None and self._random.random() < chance):
+            if self._has_a_logon_on_its_way():
+                return
             self._reset()
         self.connection, self._decoder = Connection(gateway, self), Decoder()
         self._connections.append(self.connection)
@@ -107,7 +129,11 @@ class FixClient:
         self._world.count("resets after a Logout" if self._has_logged_out else "resets", self.mailbox.name)
         if self._has_continued and not self._has_logged_out:
             self.stream.append(EXCUSE)
-        self._must_reset, self._sent = True, {}
+        self._must_reset = True
+        self._forget_numbers()
+
+    def _forget_numbers(self) -> None:
+        self._sent = {}
         self._next_in = self._next_out = 1
         self.epoch += 1
 

@@ -52,7 +52,10 @@ class Gateway:
         self.world = world
         self.runtime = world.process(name)
         self.connections: list[Connection] = []
-        self.transport = ClientTransport(self.runtime, world.client_network.attach(name, self.runtime), 1.0)
+        # A late reply to the last process with this name must match no request of this one.
+        first_request = 1 + int(world.scheduler.now * 1_000_000)
+        channel = world.client_network.attach(name, self.runtime)
+        self.transport = ClientTransport(self.runtime, channel, 1.0, first_request)
         self.transport.on_reconnected = self._reconnected
 
     def _reconnected(self) -> None:

@@ -4,7 +4,8 @@
 - The connections of a session own its mailbox one after the other.
 - Each order is executed at most once, in the order of its client. Each order since the last reset is executed.
 - A client processes each report of its trader once, in the order of the log. It may miss reports only directly after a
-  News, or a reset that followed neither a Logout nor another reset. It may get a report again only after a reset.
+  News, or a ResetSeqNumFlag that followed neither a Logout nor another such reset. It may get a report again only
+  after a reset.
 
 Entries that a recovery has discarded or replaced are exempt.
 """

@@ -1,7 +1,7 @@
 """Worlds in which FIX clients trade through two gateways. See ``invariants``.
 
 Their seeds are ``FIX_SEEDS``. Beside the faults of the group, gateways die and pause, and connections break. Of four
-seeds, one has little memory for mailboxes, and another one loses the majority.
+seeds, one has little memory for mailboxes, one loses the majority, and one has sessions with a daily reset.
 """
 
 from __future__ import annotations
@@ -60,10 +60,11 @@ class FixWorld(World):
             self.schedule.append(Fault(random.uniform(8, SECONDS), "lose_a_majority", f"{seed} majority"))
         self.fix_invariants = FixInvariants(self.invariants)
         self.gateways = [Gateway(self, "gateway-a"), Gateway(self, "gateway-b")]
+        day_seconds = 12 if seed % 4 == 2 else 0
         self.fix_clients = [
             FixClient(self, Orders("ALICE", "alice"), trades=True),
-            FixClient(self, Orders("BOB", "bob"), trades=True),
-            FixClient(self, Orders("COPY", "alice"), trades=False),
+            FixClient(self, Orders("BOB", "bob"), trades=True, day_seconds=day_seconds),
+            FixClient(self, Orders("COPY", "alice"), trades=False, day_seconds=day_seconds),
             FixClient(self, Orders("PRICES", "bob", with_reports=False), trades=False),
         ]
         self.later(3.0, self._disturb)
