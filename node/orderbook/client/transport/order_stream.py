@@ -15,8 +15,8 @@ import asyncio
 import logging
 import re
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager, suppress
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 import aiohttp
 
@@ -176,7 +176,8 @@ class OrderStream:
         while True:
             address, close_reason = addresses[0], None
             try:
-                async with self._connection_to(address) as socket:
+                socket = await self._connect(address)
+                try:  # not an asynccontextmanager: an ending event loop would close that before the sessions have ended
                     if problem := subprotocol_problem(socket):
                         self.problems[address], self._refused_by_node = problem, _incompatible(problem)
                     else:
@@ -185,6 +186,10 @@ class OrderStream:
                         self._failed_attempts = 0
                         self.refusal = self._refused_by_node = None
                         close_reason = await self._use(socket)
+                finally:
+                    with suppress(TimeoutError):
+                        async with asyncio.timeout(CLOSING_SECONDS):
+                            await socket.close()
             except aiohttp.WSServerHandshakeError as error:
                 self.problems[address] = f"the node rejects the order stream with status {error.status}"
                 if error.status in UNAUTHORIZED:
@@ -205,11 +210,10 @@ class OrderStream:
                 addresses.rotate(-1)
             await asyncio.sleep(backoff.next())
 
-    @asynccontextmanager
-    async def _connection_to(self, address: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
+    async def _connect(self, address: str) -> aiohttp.ClientWebSocketResponse:
         is_first = self._failed_attempts <= FIRST_ATTEMPTS
         async with asyncio.timeout(self.first_handshake_seconds if is_first else HANDSHAKE_SECONDS):
-            socket = await self._http.ws_connect(
+            return await self._http.ws_connect(
                 f"{address}/v1/streams/orders",
                 protocols=(SUBPROTOCOL,),
                 **self._credentials.request_options(),
@@ -217,12 +221,6 @@ class OrderStream:
                 heartbeat=self.ping_seconds,
                 compress=0,
             )
-        try:
-            yield socket
-        finally:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(CLOSING_SECONDS):
-                    await socket.close()
 
     def _on_unauthorized(self, error: aiohttp.WSServerHandshakeError) -> None:
         challenge = error.headers.get("WWW-Authenticate", "") if error.headers is not None else ""
