@@ -12,9 +12,10 @@ from functools import partial
 import pytest
 
 from orderbook import ApiRejected, AsyncClient, Client, OutcomeUnknown, Unavailable
-from orderbook.book import Accepted, Cancelled, Fill, Order, OrderCount, PlaceOrder
+from orderbook.book import Accepted, Cancelled, Fill, Order, OrderCount, Orders, PlaceOrder
 from orderbook.book.messages.codec import encode_commands
 from orderbook.client import routes
+from orderbook.client.transport.remote import Remote
 from support.client.nodes import NAMES, PAIR, SECONDS, Nodes, take
 
 
@@ -108,6 +109,24 @@ async def test_a_pair_that_is_newer_than_a_stream_is_converted(tmp_path):
             await admin.place(side, "BTC/USDC", "0.25", "99.5")
         fill = await fills.next(SECONDS)
         assert (fill.price, fill.quantity) == (Decimal("99.5"), Decimal("0.25"))
+
+
+async def test_an_order_that_is_moved_between_two_pages_is_listed_once(tmp_path, monkeypatch):
+    read_page, prices = Remote._query_page, [5]
+
+    async def move_after_reading(remote, query, consistency):
+        page = await read_page(remote, query, consistency)
+        if isinstance(query, Orders) and prices:
+            await client.amend(1, price=prices.pop())
+        return page
+
+    monkeypatch.setattr(routes, "MAX_ROWS", 2)
+    async with Nodes(tmp_path) as nodes:
+        client = nodes.client()
+        for id in range(1, 5):
+            await client.place("bid", PAIR, 1, 1, id=id)
+        monkeypatch.setattr(Remote, "_query_page", move_after_reading)
+        assert [(order.id, order.price) for order in await client.orders()] == [(2, 1), (3, 1), (4, 1), (1, 5)]
 
 
 async def test_long_lists_are_read_in_pages(tmp_path, monkeypatch):

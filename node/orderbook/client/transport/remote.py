@@ -169,14 +169,17 @@ class Remote:
         return await self.connection.call("GET", path, query=query, started=started, **options)
 
     async def query(self, query: Any, consistency: Consistency) -> tuple[Any, int]:
-        found, index, has_more = await self._query_page(query, consistency)
-        while has_more and isinstance(query, Orders) and len(found) != query.limit:
-            rest = query._replace(
-                after=(found[-1].id, found[-1].arrival), limit=query.limit and query.limit - len(found)
-            )
+        page, index, has_more = await self._query_page(query, consistency)
+        if not isinstance(query, Orders):
+            return page, index
+        found = {order.id: order for order in page}
+        while has_more and len(found) != query.limit:
+            rest = query._replace(after=(page[-1].id, page[-1].arrival), limit=query.limit and query.limit - len(found))
             page, _, has_more = await self._query_page(rest, consistency)
-            found += page
-        return found, index
+            for order in page:
+                found.pop(order.id, None)  # an amend between two pages moves an order to the end
+                found[order.id] = order
+        return list(found.values()), index
 
     async def _query_page(self, query: Any, consistency: Consistency) -> tuple[Any, int, bool]:
         """Return the value, its index, and whether the node has left out further rows."""
