@@ -213,7 +213,7 @@ class OrderStream:
     async def _connect(self, address: str) -> aiohttp.ClientWebSocketResponse:
         is_first = self._failed_attempts <= FIRST_ATTEMPTS
         async with asyncio.timeout(self.first_handshake_seconds if is_first else HANDSHAKE_SECONDS):
-            return await self._http.ws_connect(
+            socket: aiohttp.ClientWebSocketResponse = await self._http.ws_connect(
                 f"{address}/v1/streams/orders",
                 protocols=(SUBPROTOCOL,),
                 **self._credentials.request_options(),
@@ -221,6 +221,7 @@ class OrderStream:
                 heartbeat=self.ping_seconds,
                 compress=0,
             )
+        return socket
 
     def _on_unauthorized(self, error: aiohttp.WSServerHandshakeError) -> None:
         challenge = error.headers.get("WWW-Authenticate", "") if error.headers is not None else ""
