@@ -20,10 +20,7 @@ from support.cluster.figures import Figures
 from support.cluster.fix_desk import TRADER, pause_noted, replace_gateways, trading_by_fix
 from support.cluster.group_under_test import EVENLY, GroupUnderTest
 from support.cluster.operator_release import OperatorRelease
-from support.cluster.recording import Recording, recorded
-from support.linearizability.checker import NotLinearizable
-from support.recorded.corruptions import BY_CLIENTS, OF_THE_LOG
-from support.recorded.oracles import HistoryBroken, check_black_box, check_log
+from support.cluster.recording import recorded
 
 pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(1800)]
 
@@ -48,7 +45,6 @@ async def test_while_each_pod_is_deleted(group: GroupUnderTest, figures: Figures
                 await group.replaced(name, uid)
                 await group.ready(3)
                 await recording.wait_for_progress()
-    _assert_corruptions_are_detected(recording)
 
 
 @ROUNDS
@@ -113,12 +109,3 @@ async def _without_power(group: GroupUnderTest, leader: str, machines: LocalClus
     finally:
         await machines.boot(victim)
     await group.ready(3)
-
-
-def _assert_corruptions_are_detected(recording: Recording) -> None:
-    for corrupt in (*BY_CLIENTS, *OF_THE_LOG):
-        with pytest.raises(HistoryBroken):
-            check_log(corrupt(recording.history))
-    for corrupt in BY_CLIENTS:
-        with pytest.raises(NotLinearizable):
-            check_black_box(corrupt(recording.history))

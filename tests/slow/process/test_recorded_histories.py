@@ -17,7 +17,7 @@ from support.process.processes import Running, running_group
 from support.recorded import recorder
 from support.recorded.corruptions import BY_CLIENTS, OF_THE_LOG
 from support.recorded.history import History, Unfinished, Write, parse
-from support.recorded.oracles import HistoryBroken, _executed, check, check_black_box, check_log
+from support.recorded.oracles import HistoryBroken, _executed, check, check_black_box, check_log, without_concurrency
 
 PAIRS = ["ETH/USDC", "BTC/USDC"]
 SECONDS = 250.0
@@ -83,9 +83,10 @@ async def test_a_real_history_is_accepted_and_every_corruption_is_detected(tmp_p
     for corrupt in (*BY_CLIENTS, *OF_THE_LOG):
         with pytest.raises(HistoryBroken):
             check_log(corrupt(history))
+    check_black_box(sequential := without_concurrency(history))
     for corrupt in BY_CLIENTS:
         with pytest.raises(NotLinearizable):
-            check_black_box(corrupt(history))
+            check_black_box(corrupt(sequential))
 
 
 def test_a_history_without_an_end_line_is_rejected() -> None:

@@ -17,7 +17,7 @@ from support.cluster.figures import Figures
 from support.cluster.group_under_test import LONG, GroupUnderTest
 from support.linearizability.checker import NotLinearizable, Undecided
 from support.recorded import recorder
-from support.recorded.history import History, Unfinished, parse
+from support.recorded.history import Unfinished, parse
 from support.recorded.oracles import HistoryBroken, check
 
 FIRST_IDS = (1 << 40, 1 << 48)  # range of the random first order id of a run, below the ids that the group assigns
@@ -28,8 +28,6 @@ INCREMENTS = {"tickSize": "0.01", "lotSize": "0.001"}
 
 class Recording:
     """One run of the clients, on unused pairs. ``history`` is set when the run has ended."""
-
-    history: History
 
     def __init__(self, group: GroupUnderTest, pairs: list[str], node: str) -> None:
         first_id = secrets.SystemRandom().randrange(*FIRST_IDS)
@@ -90,13 +88,13 @@ async def recorded(
     finally:
         await recording.remove()
     try:
-        recording.history = parse(text)._replace(others=others)
-        check(recording.history)
+        history = parse(text)._replace(others=others)
+        check(history)
     except (HistoryBroken, NotLinearizable, Undecided, Unfinished) as error:
         file = directory / "history.jsonl"
         file.write_text(text)
         raise AssertionError(f"{what}: {error}\nthe history: {file}") from error
-    figures.note(f"{what}: history", recording.history.counts())
+    figures.note(f"{what}: history", history.counts())
 
 
 async def _new_pairs(group: GroupUnderTest) -> list[str]:

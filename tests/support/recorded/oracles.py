@@ -77,6 +77,19 @@ def check_log(history: History) -> None:
     _check_real_time(history)
 
 
+def without_concurrency(history: History) -> History:
+    """Return a valid history as if its operations had run one at a time in the order of the log, each with an answer.
+
+    A corruption of a concurrent history can have another explanation, such as a write with an unknown outcome. After
+    this conversion it has none.
+    """
+    executed = [write._replace(outcome="answered") for write in _executed(history, _log(history))]
+    ordered = sorted([*executed, *history.reads], key=lambda each: each.index)  # stable, so a read follows its entry
+    timed = [each._replace(invoked=float(step), returned=step + 0.5) for step, each in enumerate(ordered)]
+    writes = tuple(each for each in timed if isinstance(each, Write))
+    return history._replace(writes=writes, reads=tuple(each for each in timed if isinstance(each, Read)))
+
+
 def _log(history: History) -> Log:
     """Reconstruct the log, and check that all consumers received the same events without gaps."""
     logs = []
