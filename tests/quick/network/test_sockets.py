@@ -30,7 +30,8 @@ def test_a_frame_contains_the_message(size: int, masked: bool) -> None:
 
 
 async def test_a_tls_transport_that_was_closed_twice_takes_no_message_and_can_be_aborted(monkeypatch) -> None:
-    protocol = SSLProtocol(asyncio.get_running_loop(), asyncio.Protocol(), ssl.create_default_context(), None)
+    loop, context = asyncio.get_running_loop(), ssl.create_default_context()
+    protocol = SSLProtocol(loop, asyncio.Protocol(), context, None, server_hostname="localhost")
     transport = protocol._get_app_transport()
     monkeypatch.setattr(type(transport), "abort", lambda self: self._ssl_protocol._abort())  # as in Python 3.11.2
     transport.close()

@@ -93,6 +93,7 @@ def _wanted() -> set[object]:
     kept_out = {EntryType.RECOVERY, EntryType.SET_MACHINE_VERSION}  # these need other shapes
     kept_out |= {EntryType.ARCHIVE_CUT, EntryType.ARCHIVED, EntryType.RESTORED}  # see test_archive
     kept_out |= {EntryType.ARCHIVE_CHANGED, EntryType.DEMOTE, EntryType.UNDEMOTE}  # see test_money
+    kept_out |= {EntryType.KEEP_ALL_ALIVE}  # only a gateway sends it
     entries = {entry.name.lower() for entry in set(EntryType) - kept_out}
     return (names | _places() | _events() | {MalformedCommand.__name__} | entries | modes) - MAILBOXES | LISTED_AGAIN
 

@@ -27,7 +27,7 @@ INCREMENTS = {"tickSize": "0.01", "lotSize": "0.001"}
 
 
 class Recording:
-    """One run of the clients, on unused pairs. ``history`` is set when the run has ended."""
+    """One run of the clients, on unused pairs."""
 
     def __init__(self, group: GroupUnderTest, pairs: list[str], node: str) -> None:
         first_id = secrets.SystemRandom().randrange(*FIRST_IDS)
